@@ -19,6 +19,7 @@ mod json;
 mod options;
 mod output;
 mod reader;
+mod sheet;
 #[cfg(test)]
 mod tests;
 mod values;
@@ -34,6 +35,7 @@ pub use input::{INCOMPLETE_MARKER, Packing, unpacked};
 pub use options::{Options, Target, decimal, delimiter, encoding, is_unquoted};
 pub use output::{Clean, explain, worded};
 pub use reader::Reader;
+pub use sheet::{Sheet, check_calculated};
 pub use values::{DateForm, find_misfits, plain_word, with_misfit_hint};
 #[cfg(feature = "workbooks")]
-pub use workbook::{Sheet, sheet};
+pub use workbook::sheet;

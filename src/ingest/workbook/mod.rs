@@ -3,4 +3,4 @@
 mod cells;
 mod workbook;
 
-pub use workbook::{Sheet, sheet};
+pub use workbook::sheet;

@@ -8,6 +8,7 @@ use bytes::Bytes;
 use calamine::{Data, DataRef, Reader as _, SheetVisible, Sheets, XlsxError, open_workbook_auto_from_rs};
 
 use super::cells::write_cell;
+use crate::Sheet;
 use ddb_model::{Code, Failure, excerpt};
 
 /// The largest workbook that is read: its sheet is held in memory.
@@ -19,20 +20,6 @@ const MAX_COLUMNS: u32 = 1 << 14;
 
 /// The longest format of zeros: Excel takes no longer formats.
 const MAX_ZEROS: usize = 255;
-
-/// A sheet as CSV.
-pub struct Sheet {
-    /// Its rows.
-    pub rows: Box<dyn Read>,
-    /// Its description for people.
-    pub told: String,
-    /// The hint if its rows are not those that were wanted; `None` if the workbook has no other sheets.
-    pub others: Option<String>,
-    /// Why it may not be the sheet that was wanted, or lacks values.
-    pub warning: Option<String>,
-    /// The columns with formulas whose results are not stored. Those cells are read as null.
-    pub uncalculated: Vec<String>,
-}
 
 /// Converts a sheet to CSV, by default the first.
 ///

@@ -135,9 +135,6 @@ impl<'a> Sender<'a> {
         progress: &mut Progress,
     ) -> Result<(), CliError> {
         let mut options = self.args.options(&source);
-        if self.args.on_conflict.overwrites() || self.args.replace_table {
-            source.check_calculated(&options.map)?;
-        }
         options.numbered |= !self.key.is_empty();
         // With several files the survey has the names of the last one.
         options.map.extend(self.map.iter().filter(|_| !input.has_siblings).cloned());
@@ -150,6 +147,10 @@ impl<'a> Sender<'a> {
                 .chain(&mut options.columns)
                 .filter(|to| *to == column)
                 .for_each(String::clear);
+        }
+        // With `--on-conflict`, `create` is only set for a new table.
+        if self.args.on_conflict.overwrites() && !self.args.create || self.import.replacement.is_some() {
+            ddb_ingest::check_calculated(&source.uncalculated, target, &options)?;
         }
         let Source { text, read, mut told, mut warning, blob_columns, .. } = source;
         if let Some(column) = blob_columns.iter().find(|column| !target.takes_bytes(column)) {

@@ -9,8 +9,8 @@ use std::rc::Rc;
 use super::args::Reading;
 use super::follow::FlushTimer;
 use crate::error::{CliError, unreadable, usage};
-use ddb_ingest::{Packing, unpacked};
-use ddb_model::{Code, ColumnType, Failure, excerpt, shell_option};
+use ddb_ingest::{Packing, Sheet, unpacked};
+use ddb_model::{Code, ColumnType};
 use ddb_sql::SqliteFile;
 
 /// How many bytes are needed to recognize a file type.
@@ -42,18 +42,6 @@ pub(super) struct Source {
     pub(super) warning: Option<String>,
     /// The columns of a sheet that have formulas without a result.
     pub(super) uncalculated: Vec<String>,
-}
-
-impl Source {
-    /// Refuses formulas without a result, which would overwrite stored values with null, unless `map` leaves them out.
-    pub(super) fn check_calculated(&self, map: &[(String, String)]) -> Result<(), Failure> {
-        let is_read = |column: &&String| !map.iter().any(|(from, to)| from == *column && to.is_empty());
-        let Some(column) = self.uncalculated.iter().find(is_read) else { return Ok(()) };
-        let message = format!("column \"{}\" has formulas without a result", excerpt(column, 80));
-        let option = shell_option("map", &format!("{column}="));
-        let hint = format!("open the workbook in Excel and save it, or leave the column out with {option}");
-        Err(Failure::new(Code::BadLine, message).hint(hint))
-    }
 }
 
 /// Counts the bytes read.
@@ -187,10 +175,12 @@ pub(super) fn open(file: &str, table: &str, how: &Reading) -> Result<Source, Cli
     let sheet = matches!(magic.as_slice(), [b'P', b'K', 3, 4, ..] | [0xd0, 0xcf, 0x11, 0xe0, ..]);
     let (text, typed): (Box<dyn Read>, bool) = match magic.as_slice() {
         _ if sheet => {
-            let (rows, which, rest, doubt, formulas) = workbook(whole, file, how.sheet.as_deref())?;
-            told.push(which);
-            (others, warning, uncalculated) = (rest, doubt, formulas);
-            (rows, true)
+            let found = workbook(whole, file, how.sheet.as_deref())?;
+            told.push(found.told);
+            others = found.others;
+            warning = found.warning;
+            uncalculated = found.uncalculated;
+            (found.rows, true)
         }
         _ if is_sqlite => {
             let from = how.from.as_deref().unwrap_or(table);
@@ -226,20 +216,15 @@ pub(super) fn open(file: &str, table: &str, how: &Reading) -> Result<Source, Cli
     })
 }
 
-/// The rows of a sheet, its description, the hint if another one was wanted, a warning, and the columns
-/// that lack results.
-type SheetRows = (Box<dyn Read>, String, Option<String>, Option<String>, Vec<String>);
-
 #[cfg(feature = "workbooks")]
-fn workbook(mut source: impl Read, file: &str, sheet: Option<&str>) -> Result<SheetRows, CliError> {
+fn workbook(mut source: impl Read, file: &str, sheet: Option<&str>) -> Result<Sheet, CliError> {
     let mut whole = Vec::new();
     source.read_to_end(&mut whole).map_err(|error| unreadable(file, &error))?;
-    let ddb_ingest::Sheet { rows, told, others, warning, uncalculated } = ddb_ingest::sheet(whole, sheet)?;
-    Ok((rows, told, others, warning, uncalculated))
+    Ok(ddb_ingest::sheet(whole, sheet)?)
 }
 
 #[cfg(not(feature = "workbooks"))]
-fn workbook(_: impl Read, file: &str, _: Option<&str>) -> Result<SheetRows, CliError> {
+fn workbook(_: impl Read, file: &str, _: Option<&str>) -> Result<Sheet, CliError> {
     Err(usage(format!("\"{file}\" is a workbook, which this build does not read"), "save the sheet as CSV UTF-8"))
 }
 
