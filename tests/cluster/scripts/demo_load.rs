@@ -66,4 +66,5 @@ async fn a_rollback_under_an_unknown_heading_is_refused() {
         let (_, error) = load(&cluster, &format!("{path} -- true"), 2);
         assert!(error.contains("1.sql, line 3: this comment seems to begin a rollback"), "{error}");
     }
+    assert!(stderr_of(&cluster, "ddb migrate d --dry-run", 2).contains("seems to begin a rollback"));
 }

@@ -6,7 +6,6 @@ use std::time::UNIX_EPOCH;
 use tokio::time::{Instant, timeout_at};
 
 use super::files::Migration;
-use super::sections::unmarked_rollback;
 use super::transactions::as_one_transaction;
 use super::unsupported;
 use crate::arguments::request_settings;
@@ -159,9 +158,6 @@ impl Migrator<'_> {
 
     /// Applies a file together with its row; `None` if the row exists.
     async fn try_apply(&self, file: &Migration) -> Result<Option<u64>, CliError> {
-        if let Some(line) = file.doubtful_line {
-            return Err(unmarked_rollback(&file.path, line));
-        }
         if self.skip == Skip::Nothing {
             unsupported::check(file)?;
         }

@@ -10,7 +10,7 @@ use super::files::{Migration, read_all};
 use super::plan::Plan;
 use super::remarks::{Remarks, with_names};
 use super::report::Report;
-use super::sections::check_no_substitution;
+use super::sections::{check_no_substitution, unmarked_rollback};
 use super::version::split_version;
 use super::{databases, flyway, unsupported};
 use crate::arguments::{SkipUnsupported, SqliteTypes};
@@ -145,7 +145,12 @@ async fn migrate(
         Some(last) => plan.baseline(&args.directory, last)?,
         None => {
             let pending = plan.pending()?;
-            pending.iter().try_for_each(|file| check_no_substitution(&file.path, &file.text))?;
+            for file in &pending {
+                check_no_substitution(&file.path, &file.text)?;
+                if let Some(line) = file.doubtful_line {
+                    return Err(unmarked_rollback(&file.path, line));
+                }
+            }
             remarks.warnings.extend(pending.iter().filter_map(|file| file.warning.clone()));
             remarks.warnings.extend(with_names("pending migrations are older than an applied one", plan.late()));
             if migrator.skip != Skip::Nothing {

@@ -107,11 +107,18 @@ pub(super) fn forward_part(text: &str) -> (String, Option<usize>) {
     (forward, stray_down)
 }
 
-fn ends_in_statement(mut text: &str) -> bool {
-    while let Ok(at) = find_semicolon(text) {
-        text = &text[at + 1..];
+/// What follows the last complete statement, and what is still open there.
+fn unfinished_end(mut text: &str) -> (&str, Unterminated) {
+    loop {
+        match find_semicolon(text) {
+            Ok(at) => text = &text[at + 1..],
+            Err((open, _)) => return (text, open),
+        }
     }
-    has_sql(text)
+}
+
+fn ends_in_statement(text: &str) -> bool {
+    has_sql(unfinished_end(text).0)
 }
 
 fn has_sql(part: &str) -> bool {
@@ -161,11 +168,6 @@ fn push_line(forward: &mut String, line: &str) {
     *forward += &line[before.map_or(0, str::len)..];
 }
 
-fn ends_in_quote_or_comment(mut text: &str) -> bool {
-    loop {
-        match find_semicolon(text) {
-            Ok(at) => text = &text[at + 1..],
-            Err((open, _)) => return open != Unterminated::Statement,
-        }
-    }
+fn ends_in_quote_or_comment(text: &str) -> bool {
+    unfinished_end(text).1 != Unterminated::Statement
 }
