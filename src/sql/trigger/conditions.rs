@@ -2,32 +2,26 @@
 
 use std::ops::Range;
 
-use sqlite3_parser::dialect::TokenType::{
-    TK_BEGIN, TK_DOT, TK_EQ, TK_FROM, TK_JOIN, TK_ON, TK_SEMI, TK_WHEN, TK_WHERE,
-};
+use sqlite3_parser::dialect::TokenType::{TK_DOT, TK_EQ, TK_FROM, TK_JOIN, TK_SEMI, TK_WHEN, TK_WHERE};
 
 use crate::limits::Budget;
-use crate::text::{Tokens, alike};
-use ddb_model::{Trigger, TriggerEvent};
+use crate::text::{Tokens, TriggerParts, alike};
+use ddb_model::{Failure, Trigger, TriggerEvent};
 
 /// Whether a trigger follows inserts and uses `target`, but may leave that alone for some rows.
 pub fn fills_conditionally(trigger: &Trigger, target: &str) -> bool {
-    let has_condition = |tokens: Tokens<'_>| {
-        let find = |kind| tokens.indexes().find(|at| tokens.kind(*at) == kind);
-        let (table, body) = (find(TK_ON)? + 1, find(TK_BEGIN)?);
-        let is_condition = |at: usize| match tokens.kind(at) {
-            TK_WHERE => !looks_up_new_row(&tokens, at, &tokens.name(table)),
-            kind => matches!(kind, TK_WHEN | TK_JOIN),
-        };
-        let uses_target = |statement: &Range<usize>| statement.clone().any(|at| alike(&tokens.name(at), target));
-        let mut start = body;
-        let ends = (body..tokens.len()).filter(|at| tokens.kind(*at) == TK_SEMI);
-        let statements = ends.map(|end| std::mem::replace(&mut start, end)..end);
-        Some((0..body).chain(statements.filter(uses_target).flatten()).any(is_condition))
+    trigger.event == TriggerEvent::Insert && trigger.uses(target) && has_condition(trigger, target).unwrap_or(true)
+}
+
+fn has_condition(trigger: &Trigger, target: &str) -> Result<bool, Failure> {
+    let tokens = Tokens::new(&trigger.sql, &Budget::default())?;
+    let TriggerParts { table, condition, body, .. } = TriggerParts::parse(&tokens, tokens.indexes())?;
+    let uses_target = |statement: &Range<usize>| statement.clone().any(|at| alike(&tokens.name(at), target));
+    let is_condition = |at: usize| match tokens.kind(at) {
+        TK_WHERE => !looks_up_new_row(&tokens, at, &table),
+        kind => matches!(kind, TK_WHEN | TK_JOIN),
     };
-    trigger.event == TriggerEvent::Insert
-        && trigger.uses(target)
-        && Tokens::new(&trigger.sql, &Budget::default()).ok().and_then(has_condition).unwrap_or(true)
+    Ok(condition.is_some() || body.into_iter().filter(uses_target).flatten().any(is_condition))
 }
 
 /// Whether the statement ends as `FROM table WHERE id = new.id;`, with its `WHERE` at this token.

@@ -108,7 +108,7 @@ fn skip_doubles_no_row_in_the_undo_of_an_undo_or_of_a_migration() {
         is '1,7 2,3.5 12,9' search t
         migrated=$(write 'CREATE INDEX i ON t (price); UPDATE t SET id = id + 100')
         write 'UPDATE t SET price = 8 WHERE id = 101'
-        says 5 '' undo $migrated --on-conflict skip --yes
+        says 5 'another key' undo $migrated --on-conflict skip --yes
         rebuilt=$(rebuild price 'id + 100, price + 1')
         write 'UPDATE t SET price = 6 WHERE id = 201'
         says 5 '' undo $rebuilt --on-conflict skip --yes

@@ -49,3 +49,11 @@ with connection.schema_editor() as editor:
 signed.contribute_to_class(Book, "signed")
 ddb(f"undo {deletion['revision']} --yes")
 assert Book.objects.get(id=old.id, signed=False).published == old.published
+
+deletion = json.loads(ddb(f"delete library_book {old.id} --yes -o json"))
+lent = models.BooleanField(default=False)
+lent.set_attributes_from_name("lent")
+with connection.schema_editor() as editor:
+    editor.add_field(Book, lent)
+undo = subprocess.run([sys.argv[1], "undo", str(deletion["revision"]), "--yes"], capture_output=True, text=True)
+assert undo.returncode == 5 and 'column "lent"' in undo.stderr, undo.stderr
