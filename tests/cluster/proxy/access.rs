@@ -73,6 +73,8 @@ async fn no_request_chooses_a_host() {
 async fn nothing_is_sent_to_a_node_of_another_cluster_even_at_the_given_address() {
     let mut mocks = Mocks::start();
     let proxy = Proxy::start_with(&mocks.addresses[0], &[("DDB_TOKEN", "own")]).await;
+    // The address must not change hands between the two requests of the first check.
+    mocks.await_checks(1, 1).await;
     mocks.kill(1).await;
     mocks.state().nodes[0].is_of_other_cluster = true;
     mocks.state().nodes[0].seen.clear();
@@ -83,8 +85,9 @@ async fn nothing_is_sent_to_a_node_of_another_cluster_even_at_the_given_address(
     call.answer(200, "");
     client.await.expect(200);
     eventually("another node names the members", async || (mocks.count(2, "/v1/nodes") > 0).then_some(())).await;
+    eventually("the stranger is asked for its id", async || (mocks.count(1, "/livez") > 0).then_some(())).await;
     let seen = std::mem::take(&mut mocks.state().nodes[0].seen);
-    assert!(!seen.is_empty() && seen.iter().all(|own| *own == ("/livez".into(), None)), "{seen:?}");
+    assert!(seen.iter().all(|own| *own == ("/livez".into(), None)), "{seen:?}");
 }
 
 /// The nodes listen on loopback, at an address that does not look like it.
