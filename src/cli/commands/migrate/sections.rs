@@ -1,6 +1,7 @@
 //! Separates the forward part of a migration from the sections that revert it.
 
 use crate::error::{CliError, usage};
+use crate::shell::begins_sql;
 use ddb_sql::{Unterminated, find_semicolon, unquoted_tokens};
 
 /// The comments that begin the sections of goose, sql-migrate, dbmate, Play, MyBatis and tern, without their spaces.
@@ -86,10 +87,14 @@ fn marker(line: &str) -> Option<Marker> {
 pub(super) fn forward_part(text: &str) -> (String, Option<usize>) {
     use Marker::{Down, PlainDown, PlainUp, Up};
     let (mut forward, mut section, mut stray_down) = (String::with_capacity(text.len()), None, None);
+    let mut rest = text;
     for (line, number) in text.split_inclusive('\n').zip(1..) {
+        rest = &rest[line.len()..];
         let found = marker(line).filter(|_| !ends_in_quote_or_comment(&forward));
         match (section, found) {
             (None, Some(PlainUp | PlainDown)) if ends_in_statement(&forward) => {}
+            // The last statement of a section needs no semicolon.
+            (Some(PlainUp), Some(PlainDown)) if ends_in_statement(&forward) && continues_statement(rest) => {}
             (_, Some(Up | Down)) | (None | Some(PlainDown), Some(PlainUp)) | (Some(PlainUp), Some(PlainDown)) => {
                 section = found;
             }
@@ -119,6 +124,10 @@ fn unfinished_end(mut text: &str) -> (&str, Unterminated) {
 
 fn ends_in_statement(text: &str) -> bool {
     has_sql(unfinished_end(text).0)
+}
+
+fn continues_statement(rest: &str) -> bool {
+    unquoted_tokens(rest).next().is_some_and(|first| !begins_sql(&rest[first]))
 }
 
 fn has_sql(part: &str) -> bool {
