@@ -2,7 +2,9 @@
 
 use std::ops::Range;
 
-use sqlite3_parser::dialect::TokenType::{TK_DOT, TK_EQ, TK_FROM, TK_JOIN, TK_SEMI, TK_WHEN, TK_WHERE};
+use sqlite3_parser::dialect::TokenType::{
+    TK_DELETE, TK_DOT, TK_EQ, TK_FROM, TK_IGNORE, TK_JOIN, TK_LP, TK_RAISE, TK_SEMI, TK_WHEN, TK_WHERE,
+};
 
 use crate::limits::Budget;
 use crate::text::{Tokens, TriggerParts, alike};
@@ -19,9 +21,13 @@ fn has_condition(trigger: &Trigger, target: &str) -> Result<bool, Failure> {
     let uses_target = |statement: &Range<usize>| statement.clone().any(|at| alike(&tokens.name(at), target));
     let is_condition = |at: usize| match tokens.kind(at) {
         TK_WHERE => !looks_up_new_row(&tokens, at, &table),
+        TK_LP => tokens.is_any(at - 1, &["if", "iif"]),
         kind => matches!(kind, TK_WHEN | TK_JOIN),
     };
-    Ok(condition.is_some() || body.into_iter().filter(uses_target).flatten().any(is_condition))
+    let skips_row = |at: usize| tokens.kind(at) == TK_RAISE && tokens.kind(at + 2) == TK_IGNORE;
+    // A deletion before the insert only makes room for it.
+    let fills = body.into_iter().filter(uses_target).skip_while(|statement| tokens.kind(statement.start) == TK_DELETE);
+    Ok(condition.is_some() || tokens.indexes().any(skips_row) || fills.flatten().any(is_condition))
 }
 
 /// Whether the statement ends as `FROM table WHERE id = new.id;`, with its `WHERE` at this token.

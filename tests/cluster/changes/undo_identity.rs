@@ -180,8 +180,16 @@ fn trigger_that_looks_its_row_up_indexes_all_rows() {
         is 1 sql "SELECT rowid FROM f('fox')"
         ddb backup saved
         ddb restore saved --table p --replace --yes
-        write 'CREATE TRIGGER j AFTER INSERT ON p BEGIN INSERT INTO f (rowid, body) SELECT id, new.body FROM t WHERE id = new.id; END'
-        says 5 'only some rows' restore saved --table p --replace --yes
+        fill='INSERT INTO f (rowid, body)'
+        write "CREATE TRIGGER j AFTER INSERT ON p BEGIN
+            DELETE FROM f WHERE rowid = new.id; $fill VALUES (new.id, new.body); END"
+        ddb restore saved --table p --replace --yes
+        for body in "$fill SELECT id, new.body FROM t WHERE id = new.id" \
+            "$fill VALUES (new.id, iif(new.junk, '', new.body))" \
+            "SELECT RAISE(IGNORE) WHERE new.junk; $fill VALUES (new.id, new.body)"; do
+            write "DROP TRIGGER IF EXISTS j; CREATE TRIGGER j AFTER INSERT ON p BEGIN $body; END"
+            says 5 'only some rows' restore saved --table p --replace --yes
+        done
     "#;
     run("1", &[FUNCTIONS, script].concat());
 }
