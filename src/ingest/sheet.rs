@@ -29,7 +29,13 @@ pub fn check_calculated(uncalculated: &[String], target: &Target, options: &Opti
         return Ok(());
     }
     let found = Names::new(target, options)?.find_all(uncalculated);
-    let is_read = |(_, found): &(&String, Found)| matches!(found, Found::Column(_) | Found::Made(_));
+    // Without a header, they have other names than their columns.
+    let skips_unknown = options.ignore_extra && options.columns.is_empty();
+    let is_read = |(_, found): &(&String, Found)| match found {
+        Found::Column(_) | Found::Made(_) => true,
+        Found::Nothing => !skips_unknown,
+        Found::Left => false,
+    };
     let Some((column, _)) = uncalculated.iter().zip(found).find(is_read) else { return Ok(()) };
     let message = format!("column \"{}\" has formulas without a result", excerpt(column, 80));
     let option = shell_option("map", &format!("{column}="));

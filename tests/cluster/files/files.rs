@@ -258,6 +258,8 @@ async fn a_sheet_of_a_workbook_comes_as_it_shows() {
     cluster.pipe(&update, "").code(8).stderr(predicate::str::contains("--map 'Pay='"));
     cluster.pipe(&format!("{update} --map Pay="), "").success();
     assert!(rows(&cluster, "hours")[0].contains("700"));
+    let headless = format!("{update} --skip-lines 1 --columns id,pay,,,, --ignore-extra");
+    cluster.pipe(&headless, "").code(8).stderr(predicate::str::contains("formulas without a result"));
     cluster.pipe("table alter hours drop pay --yes", "").success();
     cluster.pipe(&format!("{update} --ignore-extra"), "").success();
     cluster.pipe(&format!("import new {file} --sheet Hours --create --on-conflict update"), "").success();
