@@ -50,7 +50,7 @@ fn read(path: PathBuf) -> String {
 }
 
 /// The file as it is imported, and as an export writes it: `NA` is null; the export begins with the row id, writes
-/// floats in their shortest form, and is sorted by row id. Nothing in these files needs quotes.
+/// floats in their shortest form, and is sorted by row id, with integers first. Nothing in these files needs quotes.
 fn normalised(original: &str, columns: &str, generated: bool) -> (String, String) {
     assert!(!original.contains('"'));
     let floats: Vec<bool> = columns.split_whitespace().map(|column| column.ends_with(":float")).collect();
@@ -68,7 +68,10 @@ fn normalised(original: &str, columns: &str, generated: bool) -> (String, String
         let shown = shown.collect::<Vec<_>>().join(",");
         rows.push((if generated { format!("{number:010}") } else { fields[0].into() }, shown));
     }
-    rows.sort();
+    rows.sort_by_cached_key(|(id, _)| {
+        let number = ddb_model::integer_id(id);
+        (number.is_none(), number, id.clone())
+    });
     let mut output = format!("row_id,{head}\n");
     for (id, row) in rows {
         writeln!(output, "{id},{row}").expect("memory");
