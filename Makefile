@@ -122,10 +122,9 @@ workload: ## The mixed workload and its laws
 	SEED=$(SEED) SEEDS=$(or $(SEEDS),1) \
 		$(CARGO) test --locked --profile $(SIM_PROFILE) --test sim -- --ignored --exact mixed::seeds transactions::random::seeds transactions::triggers::seeds --nocapture
 
-shards: ## Moves and migrations in shards: under faults, and against one node
+shards: ## Moves and migrations in shards, under faults
 	SEED=$(SEED) SEEDS=$(or $(SEEDS),1) \
 		$(CARGO) test --locked --profile $(SIM_PROFILE) --test sim -- --ignored --exact shards::seeds database_moves::seeds shard_rollbacks::seeds transactions::migrations::seeds --nocapture
-	SEED=$(SEED) SEEDS=$(or $(SEEDS),1) $(TEST) --test cluster -- --ignored --exact shards::differential::tests::seeds
 
 sim-databases: ## Several databases, with a crash at any operation of the disk
 	SEED=$(SEED) SEEDS=$(or $(SEEDS),1) \
@@ -254,6 +253,9 @@ soak: dist $(if $(DDB_BEFORE),,release-program) ## Applications on two shards of
 
 sql-differential: ## 500 SQL writes for each seed, compared with SQLite
 	SEEDS=$(or $(SEEDS),20) $(TEST) -p ddb-sql differential -- --include-ignored --nocapture --skip plans::
+
+shard-differential: ## Migrations of moved tables, compared with a node without shards
+	SEED=$(SEED) SEEDS=$(or $(SEEDS),1) $(TEST) --test cluster -- --ignored --exact shards::differential::tests::seeds
 
 # Each seed has 500 queries, so SEED=7 QUERIES=500 repeats one.
 sql-plans: ## QUERIES=50000 with and without indexes, transactions and pages

@@ -152,7 +152,7 @@ databases() {
     once --full-every 1ms -e "${urls[1]}"
     DDB_DATABASE=shop write_rows 5 100
     ddb --database shop backup shop.ddb -q
-    assert_complete 1
+    DDB_DATABASE=default assert_complete 1
     equals shop.ddb --database shop
     equals blog.ddb --database blog --at 41
 }
