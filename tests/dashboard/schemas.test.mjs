@@ -5,6 +5,7 @@ import { after, afterEach, before, test } from 'node:test';
 import { accessible, launch, open, undo } from './browser.mjs';
 import { Cluster, until } from './cluster.mjs';
 
+const VIEW = 'CREATE VIEW "Big Orders" AS SELECT "unit price" FROM "Order Details" WHERE id = 1';
 const SCHEMA = `
   CREATE TABLE "Käufer" (nr INTEGER PRIMARY KEY, "e-mail" TEXT COLLATE NOCASE, since TIMESTAMP NOT NULL DEFAULT CURRENT_TIMESTAMP);
   CREATE TABLE products (id INTEGER PRIMARY KEY, maker TEXT, model TEXT, photo BLOB, UNIQUE (maker, model));
@@ -13,7 +14,7 @@ const SCHEMA = `
     "unit price" DECIMAL(10,2) DEFAULT 9.9 CONSTRAINT positive CHECK ("unit price" > 0),
     FOREIGN KEY (maker, model) REFERENCES products (maker, model));
   CREATE INDEX expensive ON "Order Details" (product) WHERE "unit price" > 100;
-  CREATE VIEW "Big Orders" AS SELECT "unit price" FROM "Order Details" WHERE id = 1;
+  ${VIEW};
   INSERT INTO products VALUES (1, 'A & <b>', 'x', zeroblob(3000)), (2, 'A & <b>', 'y', NULL), (3, 'C', 'z', NULL);
   INSERT INTO "Order Details" VALUES (1, 1, 'A & <b>', 'y', 12.5), (2, NULL, 'C', NULL, 1), (3, 3, NULL, NULL, 2);`;
 const DETAILS = 'tables/Order%20Details';
@@ -115,11 +116,14 @@ test('the schema shows constraints, and undo restores a partial index and a name
   await page.getByText('where "unit price" > 100').waitFor({ state: 'detached' });
   await button('Undo').click();
   await page.getByText('where "unit price" > 100').waitFor();
+  // A column that a view names cannot be renamed.
+  await sql('DROP VIEW "Big Orders"');
   await page.getByLabel('Name of unit price').fill('price');
   await page.keyboard.press('Enter');
   await page.getByLabel('Name of price').waitFor();
   await button('Undo').click();
   await page.getByLabel('Name of unit price').waitFor();
+  await sql(VIEW);
 });
 
 test('decimals and bytes are declared, shown and edited exactly', async () => {
