@@ -136,31 +136,61 @@ def start_request(proxy: Proxy, sql: str) -> tuple[HTTPConnection, bytes]:
     return connection, body
 
 
+def queue_for_lock(db: Connection, proxy: Proxy) -> list[HTTPConnection]:
+    """Takes the write lock, and sends twelve requests that wait for it. Round robin gives each node four."""
+    db.execute("BEGIN IMMEDIATE")
+    waiters = []
+    for _ in range(12):
+        waiter, body = start_request(proxy, "BEGIN IMMEDIATE")
+        waiter.send(body)
+        waiters.append(waiter)
+        # The holder's statement keeps its lock, and is a round trip in which the waiter reaches the queue.
+        db.execute("UPDATE totals SET orders = orders WHERE id = 1")
+    return waiters
+
+
+def assert_lock_comes_soon(db: Connection, proxy: Proxy) -> None:
+    """Each request that has stayed in the queue without a client would hold the lock for ten seconds."""
+    started = time.monotonic()
+    db.execute("BEGIN IMMEDIATE")
+    waited = time.monotonic() - started
+    db.rollback()
+    print(f"{waited:.1f} s after those of {proxy.container}", end=" ")
+    assert waited <= MAX_PAUSE_SECONDS
+
+
 def abandoned_requests(db: Connection) -> None:
-    """Twelve requests that stayed in the queue would each hold the write lock for three seconds."""
     for proxy in PROXIES:
-        db.execute("BEGIN IMMEDIATE")
-        waiters = []
-        for _ in range(12):
-            waiter, body = start_request(proxy, "BEGIN IMMEDIATE")
-            waiter.send(body)
-            waiters.append(waiter)
-            # The holder's statement keeps its lock, and is a round trip in which the waiter reaches the queue.
-            db.execute("UPDATE totals SET orders = orders WHERE id = 1")
-        for waiter in waiters:
+        for waiter in queue_for_lock(db, proxy):
             waiter.close()
         db.rollback()
-        started = time.monotonic()
-        db.execute("BEGIN IMMEDIATE")
-        waited = time.monotonic() - started
+        assert_lock_comes_soon(db, proxy)
+
+
+def abandoned_in_partition(db: Connection) -> None:
+    """The packets that would tell a node of its closed connections are lost."""
+    proxy, node = PROXIES[0], deployment.ROLES["follower"]
+    waiters = queue_for_lock(db, proxy)
+    with deployment.cut_off(node):
+        for waiter in waiters:
+            waiter.close()
+        wait_for("the proxy to mark the node down", lambda: proxy.is_down(node))
+    with suppress(Error):
         db.rollback()
-        print(f"{waited:.1f} s after those of {proxy.container}", end=" ")
-        assert waited <= MAX_PAUSE_SECONDS
+    deployment.wait_until_healthy()
+    assert_lock_comes_soon(proxy.connect(), proxy)
 
 
 STATEMENTS = {
     case.__name__: case
-    for case in (delete_beyond_memory, update_beyond_disk, refused_value, migration, abandoned_requests)
+    for case in (
+        delete_beyond_memory,
+        update_beyond_disk,
+        refused_value,
+        migration,
+        abandoned_requests,
+        abandoned_in_partition,
+    )
 }
 FAULTS = {
     fault.__name__: fault

@@ -84,6 +84,6 @@ all_faults() {
         -v ./compose.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro proxy
     manual_config > manual.cfg
     start_manual_proxy -v "$DDB_CA:/cluster.crt:ro"
-    SSL_CERT_FILE=$DDB_CA run_application abandoned_requests migration \
+    SSL_CERT_FILE=$DDB_CA run_application abandoned_requests abandoned_in_partition migration \
         {stalled,frozen,cut_off,partitioned,stopped,killed}:{leader,follower}
 }

@@ -4,6 +4,7 @@ use std::io::{self, ErrorKind};
 use std::net::SocketAddr;
 use std::time::Duration;
 
+use socket2::{SockRef, TcpKeepalive};
 use tokio::net::{TcpListener, TcpSocket, lookup_host};
 use tokio::time::{Instant, sleep};
 
@@ -15,6 +16,13 @@ const BACKLOG: u32 = 4_096;
 /// Under a memory limit, the most bytes that wait in a socket for the client's window.
 #[cfg(target_os = "linux")]
 const MAX_UNSENT_BYTES: u32 = 128 << 10;
+
+/// A client that gives up during a partition cannot tell the node. Only a probe then reveals that, and cancels its request.
+/// Otherwise each such `BEGIN IMMEDIATE` would get the write lock in turn, and keep it until it counts as idle.
+const PROBE_INTERVAL: Duration = Duration::from_secs(2);
+
+/// A connection outlasts two minutes without any answer.
+const MAX_PROBES: u32 = 60;
 
 /// How long the name may be unknown: when a machine starts, its name server may be available later than the node.
 const LOOKUP_TIMEOUT: Duration = Duration::from_secs(60);
@@ -79,11 +87,15 @@ fn listen_at(addresses: &[SocketAddr]) -> io::Result<Vec<TcpListener>> {
 fn listen(address: SocketAddr) -> io::Result<TcpListener> {
     let socket = if address.is_ipv4() { TcpSocket::new_v4()? } else { TcpSocket::new_v6()? };
     socket.set_reuseaddr(true)?;
+    // Connections inherit this.
+    let keepalive =
+        TcpKeepalive::new().with_time(PROBE_INTERVAL).with_interval(PROBE_INTERVAL).with_retries(MAX_PROBES);
+    SockRef::from(&socket).set_tcp_keepalive(&keepalive)?;
     #[cfg(target_os = "linux")]
     if ddb_memory::budget().is_some() {
         // Socket buffers count against the cgroup, with megabytes for each slow reader. Connections inherit this; on a
         // system without the option they work as well.
-        let _ = socket2::SockRef::from(&socket).set_tcp_notsent_lowat(MAX_UNSENT_BYTES);
+        let _ = SockRef::from(&socket).set_tcp_notsent_lowat(MAX_UNSENT_BYTES);
     }
     socket.bind(address)?;
     socket.listen(BACKLOG)
