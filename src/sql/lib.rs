@@ -85,7 +85,10 @@ pub use query::{Answered, ReadMark, Sink, run};
 pub use query::{IntegrityChecks, IntegrityProblems, check_shard_integrity};
 pub use remote::TableReferences;
 pub use remote::{Fetch, Groups, IdHint, OrderedSearch, RemoteRows, RemoteTables, run_remote};
-pub use text::{DUMP_START, NormalizedSql, Unterminated, find_semicolon, is_dump, possible_names, unquoted_tokens};
+pub use text::{
+    DUMP_START, NormalizedSql, Unterminated, continues_statement, find_semicolon, is_dump, possible_names,
+    unquoted_tokens,
+};
 pub use transaction::describe;
 pub use transaction::{
     Command, CommandResult, DriverCounts, ExecutionContext, InteractiveTransaction, LargeLimits, Overrides,

@@ -23,4 +23,3 @@ mod typeahead;
 pub(crate) use editor::interact;
 pub(crate) use script::{Source, play};
 pub(crate) use session::Session;
-pub(crate) use statement::begins_sql;

@@ -33,11 +33,6 @@ const SQL: [&str; 15] = [
 /// The words that SQL and commands begin with. Commands are lower-case.
 const SHARED: [&str; 3] = ["insert", "update", "delete"];
 
-/// Whether an SQL statement can begin with this word.
-pub(crate) fn begins_sql(word: &str) -> bool {
-    SQL.iter().chain(&SHARED).any(|own| own.eq_ignore_ascii_case(word))
-}
-
 /// Why a transaction is incomplete.
 const NO_COMMIT: &str = "a transaction ends with COMMIT;";
 

@@ -20,7 +20,7 @@ mod trigger_parts;
 pub(crate) mod words;
 
 pub use dump_start::{DUMP_START, is_dump};
-pub use lexer::{Unterminated, find_semicolon, possible_names, unquoted_tokens};
+pub use lexer::{Unterminated, continues_statement, find_semicolon, possible_names, unquoted_tokens};
 pub use normalized::NormalizedSql;
 
 pub(crate) use ambiguous_names::{distinct_names, resolve};

@@ -1,8 +1,7 @@
 //! Separates the forward part of a migration from the sections that revert it.
 
 use crate::error::{CliError, usage};
-use crate::shell::begins_sql;
-use ddb_sql::{Unterminated, find_semicolon, unquoted_tokens};
+use ddb_sql::{Unterminated, continues_statement, find_semicolon, unquoted_tokens};
 
 /// The comments that begin the sections of goose, sql-migrate, dbmate, Play, MyBatis and tern, without their spaces.
 const UP_MARKERS: [&str; 4] = ["+gooseup", "+migrateup", "migrate:up", "!ups"];
@@ -124,10 +123,6 @@ fn unfinished_end(mut text: &str) -> (&str, Unterminated) {
 
 fn ends_in_statement(text: &str) -> bool {
     has_sql(unfinished_end(text).0)
-}
-
-fn continues_statement(rest: &str) -> bool {
-    unquoted_tokens(rest).next().is_some_and(|first| !begins_sql(&rest[first]))
 }
 
 fn has_sql(part: &str) -> bool {
