@@ -35,7 +35,7 @@ pub use input::{INCOMPLETE_MARKER, Packing, unpacked};
 pub use options::{Options, Target, decimal, delimiter, encoding, is_unquoted};
 pub use output::{Clean, explain, worded};
 pub use reader::Reader;
-pub use sheet::{Sheet, check_calculated};
+pub use sheet::Sheet;
 pub use values::{DateForm, find_misfits, plain_word, with_misfit_hint};
 #[cfg(feature = "workbooks")]
 pub use workbook::sheet;

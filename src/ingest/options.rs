@@ -43,6 +43,8 @@ pub struct Options {
     pub typed: bool,
     /// Whether the source is a sheet of a workbook: then the header and the types are those that people typed.
     pub sheet: bool,
+    /// The positions of the columns in which a sheet has formulas without a result.
+    pub uncalculated: Vec<usize>,
     /// The column types declared in the source, which decide if the values fit several types. `Variant` marks a
     /// column of blobs that has other values too.
     pub declared: Vec<(String, ColumnType)>,
@@ -115,6 +117,7 @@ impl Default for Options {
             numbered: false,
             typed: false,
             sheet: false,
+            uncalculated: Vec::new(),
             declared: Vec::new(),
             longest: 8 << 20,
         }
@@ -187,6 +190,8 @@ pub struct Target {
     pub(super) guessed: GuessedColumns,
     /// The columns in which an empty field is empty text, as spreadsheets drop the quotes of that.
     pub(super) required_texts: Vec<String>,
+    /// The columns whose stored values the import may replace.
+    pub(super) overwritten: Vec<String>,
 }
 
 impl Target {
@@ -207,6 +212,7 @@ impl Target {
             profiles: Vec::new(),
             guessed: GuessedColumns::new(),
             required_texts: Vec::new(),
+            overwritten: Vec::new(),
         }
     }
 
@@ -265,6 +271,11 @@ impl Target {
         Target { required_texts, ..self }
     }
 
+    /// The table with the columns whose stored values the import may replace.
+    pub fn with_overwritten(self, overwritten: Vec<String>) -> Target {
+        Target { overwritten, ..self }
+    }
+
     /// A table that will be created from the file.
     pub fn open(table: &str, id: Option<&str>) -> Target {
         Target {
@@ -276,6 +287,7 @@ impl Target {
             profiles: Vec::new(),
             guessed: GuessedColumns::new(),
             required_texts: Vec::new(),
+            overwritten: Vec::new(),
         }
     }
 

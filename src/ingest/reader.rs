@@ -7,6 +7,7 @@ use crate::csv::{Rows, Taken, compare_header_with_rows};
 use crate::input::detect_format::{self, Begin, advice};
 use crate::input::{MAGIC_BYTES, MarkerScanner, check_is_text, decode, unreadable};
 use crate::json::Objects;
+use crate::sheet::check_calculated;
 use crate::values::decimal_remark;
 use ddb_model::{Code, Failure, TextDecoder, excerpt, shell_option};
 use ddb_protocol::LineFormat;
@@ -363,6 +364,7 @@ impl Reader {
                     return Err(Failure { hint, ..failure }.at_line(begin.lines.max(1)));
                 }
             };
+            check_calculated(&header, &plan, &self.target, &self.options)?;
             if separator != b',' && self.options.delimiter.is_none() {
                 let shown = if separator == b'\t' { "tabs".into() } else { format!("\"{}\"", char::from(separator)) };
                 told.push(format!("CSV, separated by {shown}"));

@@ -229,7 +229,7 @@ impl Names {
 
     /// The target of each name in a header. A header fits the table that was created from it, whatever else its names
     /// resemble.
-    pub(crate) fn find_all(&self, names: &[String]) -> Vec<Found> {
+    fn find_all(&self, names: &[String]) -> Vec<Found> {
         let new = self.new_columns(names);
         let is_column = |name: &String| self.target.position(name).is_some();
         let is_own_table = new.iter().flatten().all(is_column) && !names.iter().all(is_column);

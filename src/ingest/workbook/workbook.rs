@@ -43,11 +43,9 @@ pub fn sheet(file: Vec<u8>, name: Option<&str>) -> Result<Sheet, Failure> {
         many => format!("sheet \"{}\" of a workbook with {many}", excerpt(found, 80)),
     };
     let open = if rows.has_empty_cells { uncalculated(&mut workbook, found) } else { BTreeSet::new() };
-    let open =
-        open.iter().map(|column| rows.header(*column).unwrap_or_else(|| format!("column {}", u64::from(*column) + 1)));
-    let uncalculated: Vec<String> = open.collect();
-    let formulas = (!uncalculated.is_empty()).then(|| {
-        let columns = excerpt(&uncalculated.join(", "), 200);
+    let formulas = (!open.is_empty()).then(|| {
+        let name = |column: &u32| rows.header(*column).unwrap_or_else(|| format!("column {}", u64::from(*column) + 1));
+        let columns = excerpt(&Vec::from_iter(open.iter().map(name)).join(", "), 200);
         format!("null for formulas without a result in {columns}: open the workbook in Excel and save it")
     });
     let others: Vec<&str> = names.iter().filter(|name| *name != found).map(String::as_str).collect();
@@ -61,6 +59,7 @@ pub fn sheet(file: Vec<u8>, name: Option<&str>) -> Result<Sheet, Failure> {
         format!("the first sheet, \"{found}\", is hidden: {visible} reads the first visible one")
     });
     let warning = hidden.into_iter().chain(formulas).reduce(|first, second| format!("{first}; {second}"));
+    let uncalculated = open.range(rows.columns.clone()).map(|column| (column - rows.columns.start) as usize).collect();
     Ok(Sheet { rows: Box::new(rows), told, others, warning, uncalculated })
 }
 

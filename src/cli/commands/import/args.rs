@@ -251,6 +251,7 @@ impl Args {
         let numbered = self.generate_ids.is_some() || self.append || self.numbers_rows();
         Options {
             sheet: source.sheet,
+            uncalculated: source.uncalculated.clone(),
             declared: source.declared.clone(),
             numbered,
             ..self.reading.options(source.typed)

@@ -142,12 +142,20 @@ async fn existing_target(
     }
     let target = Target::of_table(&table, &columns, sender.import.id.as_deref(), ordinary_id)
         .with_formats(formats)
-        .with_required_texts(info.required_texts());
+        .with_required_texts(info.required_texts())
+        .with_overwritten(overwritten_columns(info, args));
     if sender.import.on_conflict != OnConflict::Same || !info.sqlite_types || args.reading.follow {
         return Ok(target);
     }
     let earlier = formats::of_earlier_run(&sender.next_client(), info, &target, inputs, args).await?;
     Ok(target.with_formats(&earlier))
+}
+
+/// The columns of an existing table whose stored values the import may replace.
+fn overwritten_columns(info: &TableInfo, args: &Args) -> Vec<String> {
+    let overwrites = args.on_conflict.overwrites() || args.replace_table;
+    let names = info.columns.iter().map(|column| &column.name);
+    names.filter(|name| overwrites && info.generated_as(name).is_none()).cloned().collect()
 }
 
 /// Shows the result, which is a failure if too few lines were good.

@@ -148,10 +148,6 @@ impl<'a> Sender<'a> {
                 .filter(|to| *to == column)
                 .for_each(String::clear);
         }
-        // With `--on-conflict`, `create` is only set for a new table.
-        if self.args.on_conflict.overwrites() && !self.args.create || self.import.replacement.is_some() {
-            ddb_ingest::check_calculated(&source.uncalculated, target, &options)?;
-        }
         let Source { text, read, mut told, mut warning, blob_columns, .. } = source;
         if let Some(column) = blob_columns.iter().find(|column| !target.takes_bytes(column)) {
             let remedy = "a column of type bytes keeps them, as does import --all";

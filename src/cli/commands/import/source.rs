@@ -41,7 +41,7 @@ pub(super) struct Source {
     /// Why they may not be.
     pub(super) warning: Option<String>,
     /// The columns of a sheet that have formulas without a result.
-    pub(super) uncalculated: Vec<String>,
+    pub(super) uncalculated: Vec<usize>,
 }
 
 /// Counts the bytes read.
