@@ -79,7 +79,7 @@ impl Rule {
         let text = self.text(text);
         match (spelling, number) {
             _ if self == Rule::Id => NumericId::new(&text).cmp(&NumericId::Integer(0)),
-            _ if self == Rule::Text => text.as_ref().cmp(&number_text(number)),
+            _ if self == Rule::Text => text.as_ref().cmp(&value::text_of(number).unwrap_or_default()),
             (ValueRef::Text(spelling), _) => text.cmp(&self.text(spelling)),
             (_, Value::Float(number)) if !number.is_finite() => Ordering::Greater,
             _ => compare_untyped(ddb_model::ValueRef::Text(&text), number.into()),
@@ -103,7 +103,7 @@ impl Rule {
 
     fn normalize(self, value: ValueRef<'_>) -> Output {
         match (self.number(value), value) {
-            (Some(number), _) if self == Rule::Text => Output::Text(number_text(&number).into()),
+            (Some(number), _) if self == Rule::Text => Output::Text(value::text_of(&number).unwrap_or_default().into()),
             (Some(number), _) => value::bound((&number).into()).into(),
             (None, ValueRef::Text(text)) if self == Rule::NoCase => Output::Text(text.to_ascii_lowercase()),
             (None, value) => value.into(),
@@ -127,12 +127,6 @@ impl Rule {
             (None, _) => original,
         })
     }
-}
-
-fn number_text(number: &Value) -> String {
-    let mut text = String::new();
-    number.write_json(&mut text);
-    text
 }
 
 const NUMBER_KEY_BYTES: usize = 10;
