@@ -153,6 +153,9 @@ chaos: ## Kills, disconnects, power failures and full disks
 chaos-moves: ## Moves between three shards, each with a failing leader
 	DDB_CHAOS_SEED=$(SEED) DDB_CHAOS_MOVES=$(or $(MOVES),9) $(LONG_TEST) --nocapture --test-threads=1 chaos::moves::
 
+shard-differential: ## Migrations of moved tables, compared with a node without shards
+	SEED=$(SEED) SEEDS=$(or $(SEEDS),1) $(TEST) --test cluster -- --ignored --exact shards::differential::tests::seeds
+
 check: ## Check the HISTORY=file of a chaos run again
 	@test -n "$(HISTORY)" || { echo "name the file: make check HISTORY=file" >&2; exit 2; }
 	DDB_HISTORY="$(abspath $(HISTORY))" $(TEST) --test sim -- --ignored --nocapture history::history_of_a_file
@@ -253,9 +256,6 @@ soak: dist $(if $(DDB_BEFORE),,release-program) ## Applications on two shards of
 
 sql-differential: ## 500 SQL writes for each seed, compared with SQLite
 	SEEDS=$(or $(SEEDS),20) $(TEST) -p ddb-sql differential -- --include-ignored --nocapture --skip plans::
-
-shard-differential: ## Migrations of moved tables, compared with a node without shards
-	SEED=$(SEED) SEEDS=$(or $(SEEDS),1) $(TEST) --test cluster -- --ignored --exact shards::differential::tests::seeds
 
 # Each seed has 500 queries, so SEED=7 QUERIES=500 repeats one.
 sql-plans: ## QUERIES=50000 with and without indexes, transactions and pages
