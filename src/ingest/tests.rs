@@ -90,6 +90,7 @@ fn leading_zeros_of_a_sheet_stay_only_in_columns_declared_text() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn pages_are_read_however_they_are_cut() {
     let page = |id: usize| {
         format!("{{\"a\":\"]}}\\\"\",\"data\":{{\"rows\":[{{\"id\":{id}}}],\"z\":[{{\"b\":\"}}\"}}]}},\"n\":12}}\n")

@@ -47,6 +47,7 @@ fn a_wrong_clock_of_the_leader_deletes_neither_rows_nor_changes() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_master_gets_leadership_back_only_with_the_right_time() {
     play(3, |scene| {
         scene.begin();

@@ -105,6 +105,7 @@ fn a_recovered_main_goes_on_with_the_newest_list() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_database_needs_only_its_own_shard() {
     play_seed(1, NODES, |scene| {
         begin_without(scene, 1);

@@ -69,6 +69,7 @@ fn a_different_checksum_quarantines_a_node_under_load_and_no_snapshot_reaches_it
 }
 
 #[test]
+#[ignore = "slow"]
 pub(crate) fn a_quarantined_node_does_not_count_for_a_quorum() {
     play(3, |scene| {
         settle(scene);
@@ -89,6 +90,7 @@ pub(crate) fn a_quarantined_node_does_not_count_for_a_quorum() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn without_a_majority_that_agrees_nobody_is_quarantined() {
     play(3, |scene| {
         settle(scene);

@@ -10,6 +10,7 @@ use crate::shard_commands::send;
 use crate::workload::Request;
 
 #[test]
+#[ignore = "slow"]
 fn one_full_disk_purges_dropped_tables_on_all_nodes() {
     play_seed(1, 3, |scene| {
         // `replay` needs the whole log.

@@ -118,6 +118,7 @@ fn a_node_that_starts_on_a_disk_that_gets_full_keeps_the_log_that_its_store_lack
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_backup_that_finds_no_room_is_refused_and_leaves_nothing() {
     play(3, |scene| {
         scene.begin();

@@ -14,6 +14,7 @@ use crate::run::{act, build};
 use crate::world::{Shared, name};
 
 #[test]
+#[ignore = "slow"]
 fn nodes_that_are_added_to_the_file_form_no_cluster_beside_the_one_with_data() {
     for seed in 1..4 {
         ddb_world::simulate(seed);

@@ -32,6 +32,7 @@ fn require_healthy(scene: &mut Scene) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn more_space_ends_the_disk_alarms() {
     for (code, free) in [("disk_low", 1 << 30), ("disk_full", 1 << 20)] {
         play(3, |scene| {

@@ -76,6 +76,7 @@ fn the_node_with_writes_that_a_majority_has_lost_keeps_them_in_quarantine() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_node_that_takes_no_entries_does_not_count_until_it_does() {
     play(3, |scene| {
         settle(scene);

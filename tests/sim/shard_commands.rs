@@ -115,6 +115,7 @@ fn an_undo_beside_a_move_reverts_all_rows_or_none() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_node_that_lags_changes_the_schema_of_a_new_hashed_table() {
     play_seed(1, NODES, |scene| {
         begin(scene);

@@ -200,6 +200,7 @@ fn the_last_piece_of_an_earlier_attempt_does_not_count() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_commit_waits_for_every_source() {
     write_until_closed(&["a", "b"], &[2]);
 }

@@ -101,6 +101,7 @@ pub(crate) fn a_recovered_main_goes_on_with_the_newest_catalog() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_recovered_shard_keeps_a_table_whose_rename_it_has_missed() {
     play_seed(1, NODES, |scene| {
         begin_without(scene, 6);

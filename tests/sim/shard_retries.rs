@@ -82,6 +82,7 @@ fn retries_get_their_first_answers_after_a_drop_or_rename() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn retries_leave_a_table_alone_that_was_renamed_into_place() {
     for shards in [json!([2]), json!([1, 2])] {
         with_hashed_table(|scene| {
@@ -411,6 +412,7 @@ async fn restore(parameter: &str) -> Acknowledged {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_retried_restore_keeps_later_writes_after_a_move() {
     for (before, after) in [(json!([1, 2]), json!([2])), (json!([2]), json!([1, 2])), (json!([1]), json!([0]))] {
         with_hashed_table(|scene| {

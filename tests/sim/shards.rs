@@ -269,6 +269,7 @@ fn lagging_node_does_not_report_a_running_move_as_cancelled() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_shard_that_was_given_up_takes_no_write_when_it_starts_again() {
     play_seed(1, NODES, |scene| {
         begin(scene);

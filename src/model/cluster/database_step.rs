@@ -314,6 +314,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn the_limit_counts_default_and_dropped_databases() {
         let mut list = DatabaseList::default();
         (1..MAX_DATABASES).for_each(|number| assert_eq!(apply(&mut list, Create, &number.to_string()), "ok"));

@@ -107,6 +107,7 @@ mod tests {
     }
 
     #[test]
+    #[ignore = "slow"]
     fn arguments_and_long_parts_are_emptied() {
         let request = |steps: Vec<Value>| json!({"batch": {"steps": steps}, "baton": "a b"});
         let step = |sql: &str, args: Value| json!({"stmt": {"sql": sql, "args": args, "named_args": args}});

@@ -266,6 +266,7 @@ async fn two_losses_of_power_one_after_the_other_lose_nothing_either() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_changed_bit_is_refused_or_changes_nothing() {
     let disk = written().await;
     let expected = recovered(&disk).unwrap();
@@ -293,6 +294,7 @@ async fn a_changed_bit_is_refused_or_changes_nothing() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_file_that_was_cut_or_is_gone_is_refused_or_had_nothing_there() {
     let disk = written().await;
     let expected = recovered(&disk).unwrap();

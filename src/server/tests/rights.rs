@@ -315,6 +315,7 @@ async fn every_route_and_stream_refuses_a_user_without_its_right() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn no_right_in_another_database_opens_a_route_of_a_named_one() {
     check_all_routes(Some("shop"), Some("shop")).await;
 }

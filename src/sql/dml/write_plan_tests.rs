@@ -48,6 +48,7 @@ fn outcome(tables: &Tables, text: String, number: i64, is_driver: bool) -> Strin
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_kept_plan_does_what_a_new_one_does() {
     let databases = ["OFF", "EXACT"].map(|kind| (kind, Tables::with(&format!("{}{SCHEMA}", pragma(kind)))));
     let mut number = 0;

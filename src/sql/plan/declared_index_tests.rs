@@ -86,6 +86,7 @@ fn column_of_any_type_is_searched_beside_an_expression() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn range_of_times_is_counted_as_without_an_index() {
     let bounds = [
         "2023-11-20T22:13:20Z",

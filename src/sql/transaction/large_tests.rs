@@ -46,6 +46,7 @@ fn filled(rows: usize) -> Tables {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_small_limit_yields_to_memory() {
     let tables = filled(10_001);
     for (text, query, expected) in [

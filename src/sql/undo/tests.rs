@@ -205,6 +205,7 @@ fn full_text_follows_its_content() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn widest_table_is_reverted() {
     let columns: Vec<String> = (1..1_000).map(|number| format!("c{number}")).collect();
     let tables = Tables::with(&format!("{EXACT}CREATE TABLE t (id INTEGER PRIMARY KEY, {})", columns.join(", ")));

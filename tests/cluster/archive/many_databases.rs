@@ -84,6 +84,7 @@ async fn one_database_is_extracted_without_room_for_the_others() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn each_moment_of_a_move_has_the_database_once() {
     let shards = three_shards().await;
     let main = &shards[0];

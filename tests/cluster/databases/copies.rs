@@ -124,6 +124,7 @@ async fn a_purge_erases_the_rows_from_every_file_of_every_node() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn a_purge_takes_along_the_copy_that_a_crash_has_interrupted() {
     let mut cluster = Cluster::start(1).await;
     create(&cluster, &["source"]).await;

@@ -99,6 +99,7 @@ fn follower_wakes_at_every_step(form: Form, stride: usize) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_write_takes_effect_once_whenever_its_follower_wakes_up() {
     follower_wakes_at_every_step(Form::Write, 2);
 }

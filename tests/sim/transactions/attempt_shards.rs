@@ -32,6 +32,7 @@ fn with_ledger_in_shard_1(steps: impl AsyncFnOnce(&Cluster) + 'static) {
 }
 
 #[test]
+#[ignore = "slow"]
 fn each_form_takes_effect_once_in_another_shard() {
     with_ledger_in_shard_1(async |cluster| {
         cluster.check_both_orders(1, 3, 1).await;

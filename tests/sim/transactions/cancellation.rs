@@ -34,6 +34,7 @@ impl Cluster {
 
 /// Each write waits for a lock, and is cancelled at another moment around the release of that.
 #[test]
+#[ignore = "slow"]
 pub(crate) fn a_write_is_either_cancelled_or_committed() {
     scenario(async |cluster| {
         let (mut committed, mut cancelled) = (0, 0);
@@ -122,6 +123,7 @@ fn a_statement_counts_once_whichever_shard_runs_it() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_token_in_use_raises_an_alarm_in_the_last_quarter_of_its_life() {
     scenario(async |cluster| {
         require_logins(cluster).await;

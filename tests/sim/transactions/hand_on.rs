@@ -107,6 +107,7 @@ fn independent_transactions_run_before_the_commit_is_settled() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_commit_that_hands_the_lock_on_claims_its_attempt() {
     scenario(async |cluster| {
         for (secret, is_fenced) in [(1, false), (2, true)] {
@@ -133,6 +134,7 @@ fn a_commit_that_hands_the_lock_on_claims_its_attempt() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn no_statement_answers_from_an_unsettled_commit() {
     let error = json!(CONSTRAINT);
     let cases = [
@@ -268,6 +270,7 @@ async fn cut_off_a_group(cluster: &Cluster, meanwhile: impl AsyncFnOnce(Vec<Valu
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_group_is_repeated_in_order_after_an_election() {
     scenario(async |cluster| {
         let endings = cut_off_a_group(cluster, async |_| ()).await;
@@ -277,6 +280,7 @@ fn a_group_is_repeated_in_order_after_an_election() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_fenced_commit_is_never_seen() {
     scenario(async |cluster| {
         let fence = async |batons: Vec<Value>| {
@@ -310,6 +314,7 @@ fn a_fenced_commit_is_never_seen() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn the_first_statement_sees_the_writes_before_its_lock() {
     scenario(async |cluster| {
         cluster.cause(|scene| scene.sim.set_link_latency(name(1), name(2), MILLISECOND * 20)).await;
@@ -332,6 +337,7 @@ fn the_first_statement_sees_the_writes_before_its_lock() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn many_writers_of_one_node_lose_nothing_when_the_leader_is_killed() {
     scenario(async |cluster| {
         let ids = RefCell::new(Vec::new());

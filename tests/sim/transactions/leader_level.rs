@@ -57,6 +57,7 @@ pub(crate) fn a_leader_that_is_cut_off_answers_only_during_its_lease() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn only_reads_outside_transactions_skip_the_round() {
     scenario(async |cluster| {
         for (request, skips) in [

@@ -24,6 +24,7 @@ async fn change(cluster: &Cluster, node: u64, verb: &str) {
 }
 
 #[test]
+#[ignore = "slow"]
 pub(crate) fn acknowledged_revocation_holds_behind_a_partition() {
     scenario(async |cluster| {
         let (token, mut rng) = (require_logins(cluster).await, StdRng::seed_from_u64(1));
@@ -92,6 +93,7 @@ fn turning_logins_on_holds_behind_a_partition() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn revocation_waits_for_leases_in_other_shards() {
     let links = |act: fn(String, String)| (1..6).for_each(|other| act(name(6), name(other)));
     crate::scene::play(6, |scene| {

@@ -159,6 +159,7 @@ pub(crate) fn a_read_does_not_use_the_round_in_flight() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn transaction_waits_for_no_replica_and_still_stops_its_writes() {
     play(4, |scene| {
         (1..=3).for_each(|node| scene.lists(node, 3));

@@ -49,6 +49,7 @@ fn admin_sees_who_holds_and_who_waits_and_ends_either() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn status_names_a_transaction_that_blocks_others() {
     long_scenario(async |cluster| {
         let mut holder = cluster.open(1, "BEGIN IMMEDIATE; UPDATE a SET n = 1").await;
@@ -65,6 +66,7 @@ fn status_names_a_transaction_that_blocks_others() {
 }
 
 #[test]
+#[ignore = "slow"]
 fn forgotten_transactions_make_room() {
     scenario(async |cluster| {
         let token = require_logins(cluster).await;

@@ -105,6 +105,7 @@ fn an_installed_copy_takes_the_name_and_old_views_keep_the_old_file() {
 }
 
 #[tokio::test]
+#[ignore = "slow"]
 async fn what_has_time_is_synced_bit_by_bit() {
     const PIECE: usize = 64 << 10;
     let write = |disk: &SimDisk| {

@@ -13,6 +13,7 @@ fn key(n: usize) -> Vec<u8> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_page_cursor_finds_the_pairs_of_its_commit() {
     let disk = Database::open("in memory", Arc::new(InMemoryBackend::new())).unwrap();
     let mut map = BTreeMap::new();

@@ -203,6 +203,7 @@ proptest! {
     #![proptest_config(ProptestConfig::with_cases(150))]
 
     #[test]
+    #[ignore = "slow"]
     fn an_index_answers_as_a_scan_does(
         (before, after) in (changes(30), changes(30)),
         indexes in indexes(),

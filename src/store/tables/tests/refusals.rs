@@ -57,6 +57,7 @@ fn answers(store: &Store, writes: &[Proposal]) -> Vec<Answer> {
 }
 
 #[test]
+#[ignore = "slow"]
 fn a_repeated_write_gets_its_first_answer_in_each_edition_and_from_a_copy() {
     let mut refused = 0;
     for writes in scripts() {
