@@ -109,37 +109,6 @@ pub fn find_semicolon(text: &str) -> Result<usize, (Unterminated, usize)> {
         .map_err(|(open, at)| (open, if resumes { at } else { 0 }))
 }
 
-/// Whether the first token can only be inside a statement, as it neither begins nor ends one.
-pub fn continues_statement(text: &str) -> bool {
-    const VERBS: [&str; 23] = [
-        "alter",
-        "analyze",
-        "attach",
-        "begin",
-        "commit",
-        "create",
-        "delete",
-        "detach",
-        "drop",
-        "end",
-        "explain",
-        "insert",
-        "pragma",
-        "reindex",
-        "release",
-        "replace",
-        "rollback",
-        "savepoint",
-        "select",
-        "update",
-        "vacuum",
-        "values",
-        "with",
-    ];
-    let first = lex(text).next().map(|(range, _)| &text[range]);
-    first.is_some_and(|token| token != ";" && !VERBS.iter().any(|verb| verb.eq_ignore_ascii_case(token)))
-}
-
 /// The byte ranges of the tokens that are not quoted.
 pub fn unquoted_tokens(text: &str) -> impl Iterator<Item = Range<usize>> {
     lex(text)

@@ -7,6 +7,7 @@
 
 mod ambiguous_names;
 mod ast;
+mod continuation;
 mod dump_start;
 mod lexer;
 mod names;
@@ -19,8 +20,9 @@ pub(crate) mod tree;
 mod trigger_parts;
 pub(crate) mod words;
 
+pub use continuation::continues_statement;
 pub use dump_start::{DUMP_START, is_dump};
-pub use lexer::{Unterminated, continues_statement, find_semicolon, possible_names, unquoted_tokens};
+pub use lexer::{Unterminated, find_semicolon, possible_names, unquoted_tokens};
 pub use normalized::NormalizedSql;
 
 pub(crate) use ambiguous_names::{distinct_names, resolve};

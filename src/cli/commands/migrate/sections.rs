@@ -82,7 +82,7 @@ fn marker(line: &str) -> Option<Marker> {
 }
 
 /// The text with empty lines in place of its rollback sections, so that errors have the lines of the file. Also returns
-/// the line of a `-- Down` that follows no `-- Up`, if it begins some statements, and the file has others too.
+/// the line of a `-- Down` that may not begin one, if it begins some statements, and the file has others too.
 pub(super) fn forward_part(text: &str) -> (String, Option<usize>) {
     use Marker::{Down, PlainDown, PlainUp, Up};
     let (mut forward, mut section, mut stray_down) = (String::with_capacity(text.len()), None, None);
@@ -93,7 +93,13 @@ pub(super) fn forward_part(text: &str) -> (String, Option<usize>) {
         match (section, found) {
             (None, Some(PlainUp | PlainDown)) if ends_in_statement(&forward) => {}
             // The last statement of a section needs no semicolon.
-            (Some(PlainUp), Some(PlainDown)) if ends_in_statement(&forward) && continues_statement(rest) => {}
+            (Some(PlainUp), Some(PlainDown)) if ends_in_statement(&forward) => {
+                match continues_statement(unfinished_end(&forward).0, rest) {
+                    Some(true) => {}
+                    Some(false) => section = found,
+                    None => stray_down = Some((number, forward.len())),
+                }
+            }
             (_, Some(Up | Down)) | (None | Some(PlainDown), Some(PlainUp)) | (Some(PlainUp), Some(PlainDown)) => {
                 section = found;
             }

@@ -64,7 +64,7 @@ fn rollback_sections_become_empty_lines() {
         ("-- Up\nDELETE FROM a\n-- down\nWHERE b;\n-- Down\nC;", "\nDELETE FROM a\n\nWHERE b;\n\n\n"),
         ("-- Up\nA\n-- Down\n;\nDROP b;", "\nA\n\n\n\n"),
         ("-- Up\nA\n-- Down\nCOMMIT;\nDROP b;", "\nA\n\n\n\n"),
-        ("-- Up\nA WHERE b =\n-- down\n'c';", "\nA WHERE b =\n\n'c';"),
+        ("-- Up\nSELECT 1 UNION\n-- down\nSELECT 2;", "\nSELECT 1 UNION\n\nSELECT 2;"),
         ("# --- !Ups\nA;\n# --- !Downs\nB;", "\nA;\n\n\n"),
         ("A (\n-- up\na,\n-- down\nb);", "A (\n\na,\n\nb);"),
         ("A;\n-- //@UNDO\nB;", "A;\n\n\n"),
@@ -72,6 +72,7 @@ fn rollback_sections_become_empty_lines() {
     ] {
         assert_eq!(forward_part(text), (forward.into(), None), "{text}");
     }
+    assert_eq!(forward_part("-- Up\nALTER TABLE t ADD a text\n-- Down\nTRUNCATE t;\nDELETE FROM t;").1, Some(3));
     for text in
         ["-- down to ten\nA", "A -- Down\nB", "A; '\n-- Down\n'", "/*\n-- Down\n*/ A", "-- migrate:downloads\nA"]
     {
