@@ -151,8 +151,14 @@ impl Analyzer<'_, '_> {
 
     /// The same for the call of `nullif` that begins at this token.
     pub(super) fn compare_in_nullif(&mut self, start: usize, arguments: &[Operand]) -> Step {
+        // Unlike `CASE`, a function gives a number no affinity of the id beside it.
+        let is_id_beside_number = |(id, other): (&Operand, Type)| {
+            matches!(id.ty.kind, Kind::UntypedId | Kind::NumericId) && other.kind.is_number()
+        };
         if let [first, second] = arguments
-            && let Some(rule) = Group::new(first, vec![second]).and_then(|group| self.implicit_rule(&group))
+            && let Some(group) = Group::new(first, vec![second])
+            && let Some(rule) =
+                self.implicit_rule(&group).or(group.sides().any(is_id_beside_number).then_some(Rule::Text))
         {
             self.edits.replace(start, rule.call(NULL_IF))?;
             self.edits.replace(start + 1, String::new())?;

@@ -238,4 +238,10 @@ fn case_and_nullif_match_an_untyped_id_as_equality_does() {
     for condition in ["student = s.id", "CASE student WHEN s.id THEN 1 END", "nullif(student, s.id) IS NULL"] {
         assert_eq!(tables.line(&format!("SELECT m.id FROM s, m WHERE {condition} ORDER BY 1")), "1 3", "{condition}");
     }
+    for (number, id) in [("2", "2"), ("1 + 1", "2"), ("(SELECT 2)", "2"), ("2.5", "2.5")] {
+        for condition in ["id = #", "nullif(id, #) IS NULL", "nullif(#, id) IS NULL"] {
+            let condition = condition.replace('#', number);
+            assert_eq!(tables.line(&format!("SELECT id FROM s WHERE {condition}")), id, "{condition}");
+        }
+    }
 }
