@@ -21,11 +21,11 @@ const MAX_COLUMNS: u32 = 1 << 14;
 /// The longest format of zeros: Excel takes no longer formats.
 const MAX_ZEROS: usize = 255;
 
-/// Converts a sheet to CSV, by default the first.
+/// Converts a sheet to CSV, by default the first. Formulas in the first `skipped` rows do not count.
 ///
 /// # Errors
 /// The file is not a workbook, or has no such sheet.
-pub fn sheet(file: Vec<u8>, name: Option<&str>) -> Result<Sheet, Failure> {
+pub fn sheet(file: Vec<u8>, name: Option<&str>, skipped: u64) -> Result<Sheet, Failure> {
     let mut workbook = open(file)?;
     let names = workbook.sheet_names();
     let found = name.map_or(names.first(), |name| names.iter().find(|own| *own == name));
@@ -37,12 +37,12 @@ pub fn sheet(file: Vec<u8>, name: Option<&str>) -> Result<Sheet, Failure> {
     };
     let mut rows = Rows::default();
     read_cells(&mut workbook, found, &mut rows).map_err(|error| bad(format!("the sheet cannot be read: {error}")))?;
-    rows.finish()?;
+    let open = if rows.has_empty_cells { uncalculated(&mut workbook, found, skipped) } else { BTreeSet::new() };
+    rows.finish(&open)?;
     let told = match names.len() {
         1 => "a workbook".into(),
         many => format!("sheet \"{}\" of a workbook with {many}", excerpt(found, 80)),
     };
-    let open = if rows.has_empty_cells { uncalculated(&mut workbook, found) } else { BTreeSet::new() };
     let formulas = (!open.is_empty()).then(|| {
         let name = |column: &u32| rows.header(*column).unwrap_or_else(|| format!("column {}", u64::from(*column) + 1));
         let columns = excerpt(&Vec::from_iter(open.iter().map(name)).join(", "), 200);
@@ -59,7 +59,7 @@ pub fn sheet(file: Vec<u8>, name: Option<&str>) -> Result<Sheet, Failure> {
         format!("the first sheet, \"{found}\", is hidden: {visible} reads the first visible one")
     });
     let warning = hidden.into_iter().chain(formulas).reduce(|first, second| format!("{first}; {second}"));
-    let uncalculated = open.range(rows.columns.clone()).map(|column| (column - rows.columns.start) as usize).collect();
+    let uncalculated = open.iter().map(|column| (column - rows.columns.start) as usize).collect();
     Ok(Sheet { rows: Box::new(rows), told, others, warning, uncalculated })
 }
 
@@ -103,13 +103,13 @@ fn read_cells(workbook: &mut Sheets<Cursor<Bytes>>, sheet: &str, rows: &mut Rows
 }
 
 /// The columns with formulas whose results are not stored, as programs write them that do not calculate.
-fn uncalculated(workbook: &mut Sheets<Cursor<Bytes>>, sheet: &str) -> BTreeSet<u32> {
+fn uncalculated(workbook: &mut Sheets<Cursor<Bytes>>, sheet: &str, skipped: u64) -> BTreeSet<u32> {
     let mut columns = BTreeSet::new();
     if let Sheets::Xlsx(workbook) = workbook
         && let Ok(mut cells) = workbook.worksheet_cells_reader(sheet)
     {
         while let Ok(Some(cell)) = cells.next_cell_with_formula_metadata() {
-            if cell.formula.is_some() && cell.value == DataRef::Empty {
+            if cell.formula.is_some() && cell.value == DataRef::Empty && u64::from(cell.pos.0) >= skipped {
                 columns.insert(cell.pos.1);
             }
         }
@@ -167,18 +167,19 @@ impl Rows {
     }
 
     /// Prepares reading, after the last cell.
-    fn finish(&mut self) -> Result<(), Failure> {
+    fn finish(&mut self, uncalculated: &BTreeSet<u32>) -> Result<(), Failure> {
         if let Some((row, number)) = self.bad_date {
             let message =
                 format!("row {}: the number {number} is formatted as a date, but is none", u64::from(row) + 1);
             return Err(bad(message).hint("format the cell as a number or as text"));
         }
-        if self.cells.iter().any(|((row, column), _)| *row >= MAX_ROWS || *column >= MAX_COLUMNS) {
+        // A column that has only formulas still takes its place.
+        let columns = || self.cells.iter().map(|((_, column), _)| *column).chain(uncalculated.iter().copied());
+        if self.cells.iter().any(|((row, _), _)| *row >= MAX_ROWS) || columns().any(|column| column >= MAX_COLUMNS) {
             return Err(bad("the sheet cannot be read: a cell is outside of it"));
         }
-        self.cells.make_contiguous().sort_by_key(|(position, _)| *position);
-        let columns = || self.cells.iter().map(|((_, column), _)| *column);
         self.columns = columns().min().unwrap_or(0)..columns().max().map_or(0, |last| last + 1);
+        self.cells.make_contiguous().sort_by_key(|(position, _)| *position);
         Ok(())
     }
 
@@ -317,7 +318,7 @@ mod tests {
     #[test]
     fn a_formula_without_a_result_is_found_in_any_row_and_column() {
         let book = book_with(r#"<row r="5000"><c r="C5000"><f>A3</f></c><c r="D5000"><f>A3</f><v/></c></row>"#);
-        let warning = sheet(book, None).unwrap().warning.unwrap();
+        let warning = sheet(book, None, 0).unwrap().warning.unwrap();
         assert!(warning.contains("without a result in born, column 4:"), "{warning}");
     }
 
@@ -325,7 +326,7 @@ mod tests {
     fn a_stray_cell_takes_no_memory_for_the_empty_ones() {
         let mut text = String::new();
         let book = book_with(r#"<row r="1048576"><c r="XFD1048576"><v>7</v></c></row>"#);
-        sheet(book, None).unwrap().rows.read_to_string(&mut text).unwrap();
+        sheet(book, None, 0).unwrap().rows.read_to_string(&mut text).unwrap();
         assert_eq!(text.lines().count(), 1 << 20);
         assert!(text.len() < 2 << 20 && text.ends_with(",,7\n"));
     }
@@ -334,28 +335,39 @@ mod tests {
     fn formats_of_zeros_are_kept_and_numbers_that_are_no_dates_refused() {
         let mut text = String::new();
         let book = book_with(r#"<row r="5"><c r="A5" s="2"><v>501</v></c><c r="B5" s="2"><v>2.5</v></c></row>"#);
-        sheet(book, None).unwrap().rows.read_to_string(&mut text).unwrap();
+        sheet(book, None, 0).unwrap().rows.read_to_string(&mut text).unwrap();
         assert!(text.ends_with("\n00501,2.5,\n"), "{text}");
-        let failure = sheet(book_with(r#"<row r="5"><c r="C5" s="1"><v>20240101</v></c></row>"#), None).err().unwrap();
+        let failure =
+            sheet(book_with(r#"<row r="5"><c r="C5" s="1"><v>20240101</v></c></row>"#), None, 0).err().unwrap();
         assert!(failure.message.starts_with("row 5: the number 20240101"), "{failure:?}");
     }
 
     #[test]
     fn a_sheet_of_opendocument_comes_with_its_types() {
         let mut text = String::new();
-        sheet(document(), None).unwrap().rows.read_to_string(&mut text).unwrap();
+        sheet(document(), None, 0).unwrap().rows.read_to_string(&mut text).unwrap();
         assert_eq!(text, "\"id\",\"name\",\"price\",\"born\",\"ok\"\n1,\"007\",2.5,2024-03-05,true\n");
     }
 
     #[test]
     fn a_sheet_comes_with_its_types_under_the_numbers_of_its_rows() {
         let mut text = String::new();
-        sheet(book(), None).unwrap().rows.read_to_string(&mut text).unwrap();
+        sheet(book(), None, 0).unwrap().rows.read_to_string(&mut text).unwrap();
         assert_eq!(text, "\n\"id\",\"na\"\"me\",\"born\"\n1,\"007\",2024-03-05\n2.5,true,2024-03-05T12:00:00Z\n");
-        let failure = sheet(book(), Some("Teachers")).err().unwrap();
+        let failure = sheet(book(), Some("Teachers"), 0).err().unwrap();
         assert_eq!(failure.hint.as_deref(), Some("its sheets are: Pupils"));
-        assert!(sheet(b"PK\x03\x04 and no more".to_vec(), None).is_err());
-        let failure = sheet(archive(&[("people.csv", "id,name\n1,Ann\n")]), None).err().unwrap();
+        assert!(sheet(b"PK\x03\x04 and no more".to_vec(), None, 0).is_err());
+        let failure = sheet(archive(&[("people.csv", "id,name\n1,Ann\n")]), None, 0).err().unwrap();
         assert!(failure.message.ends_with("a ZIP archive without a workbook"), "{failure:?}");
+    }
+
+    #[test]
+    fn a_column_of_formulas_has_its_place_unless_their_rows_are_skipped() {
+        let book = || book_with(r#"<row r="5"><c r="E5"><f>1+1</f><v></v></c></row>"#);
+        let (mut found, mut text) = (sheet(book(), None, 4).unwrap(), String::new());
+        found.rows.read_to_string(&mut text).unwrap();
+        assert_eq!(found.uncalculated, [4]);
+        assert!(text.ends_with(",,\n"), "{text}");
+        assert!(sheet(book(), None, 5).unwrap().uncalculated.is_empty());
     }
 }

@@ -152,7 +152,7 @@ pub(crate) struct Reading {
     pub(super) keep_names: bool,
     /// The number of lines before the header
     #[arg(long, value_name = "N", default_value_t = 0)]
-    skip_lines: u64,
+    pub(super) skip_lines: u64,
     /// The separator between fields: one character, or tab
     #[arg(long, value_name = "CHAR", value_parser = delimiter)]
     delimiter: Option<u8>,

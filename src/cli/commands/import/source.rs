@@ -175,7 +175,7 @@ pub(super) fn open(file: &str, table: &str, how: &Reading) -> Result<Source, Cli
     let sheet = matches!(magic.as_slice(), [b'P', b'K', 3, 4, ..] | [0xd0, 0xcf, 0x11, 0xe0, ..]);
     let (text, typed): (Box<dyn Read>, bool) = match magic.as_slice() {
         _ if sheet => {
-            let found = workbook(whole, file, how.sheet.as_deref())?;
+            let found = workbook(whole, file, how)?;
             told.push(found.told);
             others = found.others;
             warning = found.warning;
@@ -217,14 +217,14 @@ pub(super) fn open(file: &str, table: &str, how: &Reading) -> Result<Source, Cli
 }
 
 #[cfg(feature = "workbooks")]
-fn workbook(mut source: impl Read, file: &str, sheet: Option<&str>) -> Result<Sheet, CliError> {
+fn workbook(mut source: impl Read, file: &str, how: &Reading) -> Result<Sheet, CliError> {
     let mut whole = Vec::new();
     source.read_to_end(&mut whole).map_err(|error| unreadable(file, &error))?;
-    Ok(ddb_ingest::sheet(whole, sheet)?)
+    Ok(ddb_ingest::sheet(whole, how.sheet.as_deref(), how.skip_lines)?)
 }
 
 #[cfg(not(feature = "workbooks"))]
-fn workbook(_: impl Read, file: &str, _: Option<&str>) -> Result<Sheet, CliError> {
+fn workbook(_: impl Read, file: &str, _: &Reading) -> Result<Sheet, CliError> {
     Err(usage(format!("\"{file}\" is a workbook, which this build does not read"), "save the sheet as CSV UTF-8"))
 }
 
