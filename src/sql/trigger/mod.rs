@@ -5,9 +5,9 @@
 //! has `fire` run the programs. `commands` does that for writes other than SQL.
 
 mod commands;
-mod conditions;
 mod declare;
 mod fire;
+mod indexing;
 mod parse;
 mod privileges;
 mod program;
@@ -19,7 +19,7 @@ mod shared_connection;
 mod tests;
 
 pub use commands::{CommandOutput, run_with_triggers};
-pub use conditions::fills_conditionally;
+pub use indexing::indexes_selectively;
 pub use privileges::has_raise;
 
 pub(crate) use declare::{alter_statements, alterations, binds_views, outline};

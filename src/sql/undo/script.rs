@@ -10,8 +10,8 @@ use super::row_match::State;
 use super::rows::{row_statements, text};
 use crate::SqlError;
 use crate::catalog::generate::{separate_indexes, table_sql};
-use crate::fills_conditionally;
 use crate::full_text::{content_tables, has_restricted_readers, rank_statement};
+use crate::indexes_selectively;
 use crate::limits::QueryCancellation;
 use crate::migration::{Migration, Pair, has_same_index, index_name, index_text, is_same_text, refusal};
 use crate::query::used_tables;
@@ -215,11 +215,11 @@ impl Migration {
         Ok(tables.iter().filter_map(|table| later.get(&table.id)).any(has_changed))
     }
 
-    /// Whether a trigger will keep some rows out of an FTS5 table. `'rebuild'` would add those too.
+    /// Whether a trigger will keep some rows out of an FTS5 table, or change their text. `'rebuild'` would not.
     fn is_partial(&self, view: &View, documents: &Table) -> bool {
         let old_tables = self.tables.iter().filter_map(|pair| pair.old.as_ref());
         let tables = view.shown().filter(|table| !self.has_name(&table.name)).chain(old_tables);
-        tables.flat_map(|table| table.triggers()).any(|own| fills_conditionally(own, &documents.name))
+        tables.flat_map(|table| table.triggers()).any(|own| indexes_selectively(own, documents))
     }
 
     /// Refuses a migration that has changed the documents of such a table.
@@ -227,7 +227,10 @@ impl Migration {
         if !self.tables_named(&documents.name).any(Pair::has_other_content) {
             return Ok(());
         }
-        let why = format!("it changed FTS5 table \"{}\", which a trigger fills with only some rows", documents.name);
+        let why = format!(
+            "it changed FTS5 table \"{}\", which a trigger fills with only some rows, or other text",
+            documents.name
+        );
         Err(refusal(
             Code::ConditionFailed,
             &why,

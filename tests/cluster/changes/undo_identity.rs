@@ -186,10 +186,19 @@ fn trigger_that_looks_its_row_up_indexes_all_rows() {
         ddb restore saved --table p --replace --yes
         for body in "$fill SELECT id, new.body FROM t WHERE id = new.id" \
             "$fill VALUES (new.id, iif(new.junk, '', new.body))" \
+            "$fill VALUES (new.id, replace(new.body, 'x', 'y'))" "$fill VALUES (new.id, new.junk)" \
             "SELECT RAISE(IGNORE) WHERE new.junk; $fill VALUES (new.id, new.body)"; do
             write "DROP TRIGGER IF EXISTS j; CREATE TRIGGER j AFTER INSERT ON p BEGIN $body; END"
             says 5 'only some rows' restore saved --table p --replace --yes
         done
+        delete="INSERT INTO f (f, rowid, body) VALUES ('delete', old.id, old.body)"
+        write "DROP TRIGGER j; CREATE TRIGGER u AFTER UPDATE ON p WHEN new.body <> old.body BEGIN
+            $delete; $fill VALUES (new.id, coalesce(new.body, '')); END"
+        ddb restore saved --table p --replace --yes
+        write "CREATE TRIGGER j AFTER UPDATE ON p WHEN new.junk BEGIN $delete; END"
+        says 5 'only some rows' restore saved --table p --replace --yes
+        deleted=$(write 'DELETE FROM p')
+        says 0 '"f" is not reverted' undo $deleted --table p --yes
     "#;
     run("1", &[FUNCTIONS, script].concat());
 }

@@ -7,7 +7,7 @@ use super::restore_plan::Plan;
 use crate::bulk::documents::{RESTRICTED, depends_on, is_content, outdated_warning};
 use ddb_backup::Held;
 use ddb_model::{Code, Failure, RowKey, Table};
-use ddb_sql::{DocumentMapping, fills_conditionally, has_restricted_readers};
+use ddb_sql::{DocumentMapping, has_restricted_readers, indexes_selectively};
 use ddb_store::View;
 
 /// The FTS5 tables that are not in a backup, and depend on one of its tables.
@@ -40,7 +40,7 @@ impl RestoredDocuments {
                 continue;
             }
             let mut triggers = existing.iter().chain(schemas).flat_map(|table| table.triggers());
-            if is_outdated && triggers.any(|own| fills_conditionally(own, &documents.name)) {
+            if is_outdated && triggers.any(|own| indexes_selectively(own, documents)) {
                 return Err(partial_index(&documents.name));
             }
             // A commit that replaces no table cannot replace the documents either.
@@ -77,6 +77,7 @@ impl RestoredDocuments {
 
 /// Filling such a table from all rows would let searches find those that the application keeps out.
 fn partial_index(name: &str) -> Failure {
-    let message = format!("a trigger fills FTS5 table \"{name}\" with only some rows; nothing was changed");
+    let message =
+        format!("a trigger fills FTS5 table \"{name}\" with only some rows, or other text; nothing was changed");
     Failure::new(Code::ConditionFailed, message).hint("restore it together with its content, or drop it first")
 }

@@ -6,7 +6,7 @@ use std::sync::Arc;
 
 use crate::bulk::documents::{RESTRICTED, depends_on, is_content, outdated_warning};
 use ddb_model::{Failure, Need, Table, TableRight};
-use ddb_sql::{DocumentMapping, fills_conditionally, has_raise, has_restricted_readers};
+use ddb_sql::{DocumentMapping, has_raise, has_restricted_readers, indexes_selectively};
 use ddb_store::{DerivedTable, Reverts, UndoSample, View};
 
 /// Only who could drop these triggers may go round one with `RAISE`.
@@ -35,7 +35,7 @@ impl DocumentPlan {
         let (whole, mut plan) = (view.privileged(), DocumentPlan::default());
         for documents in whole.shown().filter(|table| table.full_text().is_some()) {
             let name = &documents.name;
-            let is_partial = whole.triggers().any(|(_, trigger)| fills_conditionally(trigger, name));
+            let is_partial = whole.triggers().any(|(_, trigger)| indexes_selectively(trigger, documents));
             let is_reverted = sample.tables.contains_key(name);
             // The reverted documents fit their rows, unless some of those stay, or have got other rowids. But nothing else
             // tells which rows a trigger would index.
@@ -50,6 +50,9 @@ impl DocumentPlan {
                 if has_restricted_readers(view, documents) {
                     plan.warnings.extend(view.may_see(name).then(|| outdated_warning(name, RESTRICTED)));
                     continue;
+                }
+                if is_partial && !is_reverted && view.may_see(name) {
+                    plan.warnings.push(not_reverted(name));
                 }
                 let has_trigger = content.triggers().any(|trigger| trigger.uses(name));
                 let may_write = view.check(Need::Table(TableRight::Write, name)).is_ok();
@@ -78,5 +81,12 @@ fn renumbered(table: &str, documents: &str) -> String {
     format!(
         "rows of the rebuilt table \"{table}\" have new rowids, so FTS5 table \"{documents}\" may find the wrong rows; \
          fill it again if it uses their rowids"
+    )
+}
+
+fn not_reverted(documents: &str) -> String {
+    format!(
+        "FTS5 table \"{documents}\" is not reverted, and only its triggers know which rows and texts it indexes; fill it again \
+         as the application does"
     )
 }
