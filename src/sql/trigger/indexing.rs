@@ -4,8 +4,7 @@
 //! recognized, and any other may differ.
 
 use sqlite3_parser::ast::{
-    Expr, FromClause, Literal, Name, OneSelect, Operator, QualifiedName, ResultColumn, Select, SelectTable, Stmt,
-    TriggerCmd,
+    Expr, FromClause, Name, OneSelect, Operator, QualifiedName, ResultColumn, Select, SelectTable, Stmt, TriggerCmd,
 };
 use sqlite3_parser::dialect::TokenType::{TK_IGNORE, TK_RAISE};
 
@@ -111,7 +110,7 @@ impl Tables<'_> {
         let column = plain(column);
         // A view has expressions of its own, which the trigger has to repeat.
         !alike(self.subject, self.content)
-            || column_of(without_default(value))
+            || column_of(without_conversion(value))
                 .is_some_and(|source| alike(&column, "rowid") || alike(&column, &source))
     }
 }
@@ -129,14 +128,16 @@ fn column_of(value: &Expr<'_>) -> Option<String> {
     }
 }
 
-/// The `x` of `coalesce(x, '')`, which has the same words.
-fn without_default<'a>(value: &'a Expr<'a>) -> &'a Expr<'a> {
+/// The `x` of `coalesce(x, '')` or `CAST(x AS TEXT)`, which has the same words.
+fn without_conversion<'a>(value: &'a Expr<'a>) -> &'a Expr<'a> {
     match value {
-        Expr::FunctionCall { name, args: Some([first, Expr::Literal(Literal::String("''"))]), .. }
-            if alike(name.0, "coalesce") || alike(name.0, "ifnull") =>
+        Expr::FunctionCall { name, args: Some([first, default]), .. }
+            if (alike(name.0, "coalesce") || alike(name.0, "ifnull"))
+                && single_word(default).as_deref() == Some("") =>
         {
             first
         }
+        Expr::Cast { expr, type_name: Some(kind) } if alike(kind.name, "text") => expr,
         _ => value,
     }
 }

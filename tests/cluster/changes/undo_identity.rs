@@ -193,7 +193,8 @@ fn trigger_that_looks_its_row_up_indexes_all_rows() {
         done
         delete="INSERT INTO f (f, rowid, body) VALUES ('delete', old.id, old.body)"
         write "DROP TRIGGER j; CREATE TRIGGER u AFTER UPDATE ON p WHEN new.body <> old.body BEGIN
-            $delete; $fill VALUES (new.id, coalesce(new.body, '')); END"
+            $delete; $fill VALUES (new.id, coalesce(new.body, ''));
+            $fill VALUES (new.id, ifnull(new.body, \"\")); $fill VALUES (new.id, CAST(new.body AS TEXT)); END"
         ddb restore saved --table p --replace --yes
         write "CREATE TRIGGER j AFTER UPDATE ON p WHEN new.junk BEGIN $delete; END"
         says 5 'only some rows' restore saved --table p --replace --yes
