@@ -21,9 +21,11 @@ from turso_serverless import Connection, Error
 
 import deployment
 from deployment import NODES, PROXIES, Node, Proxy, wait_for
-from workers import SCHEMA, Workers
+from workers import SCHEMA, Workers, transaction
 
 MAX_PAUSE_SECONDS = 15
+# A client that loses its connection leaves its transaction behind, which keeps the write lock for ten seconds.
+MAX_TRANSACTION_PAUSE_SECONDS = 20
 
 
 def fill(db: Connection, table: str, rows: int, width: int) -> None:
@@ -78,7 +80,10 @@ def working(victim: Node | None = None, max_errors: float = 0, max_pause: float 
     errors = max(len(worker.errors) for worker in workers.all)
     pause = max(worker.longest_pause for worker in workers.all)
     print(f"most errors of a worker: {errors}, longest pause: {pause:.1f} s", end=" ")
-    assert errors <= max_errors and pause <= max_pause
+    assert errors <= max_errors
+    for worker in workers.all:
+        limit = max(max_pause, MAX_TRANSACTION_PAUSE_SECONDS) if worker.operation is transaction else max_pause
+        assert worker.longest_pause <= limit, worker.name
     workers.audit(PROXIES[0].connect())
 
 
