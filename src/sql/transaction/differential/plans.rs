@@ -126,9 +126,11 @@ impl<'a> Checker<'a> {
     fn check_query(&mut self) -> Option<()> {
         let index = self.dataset.random.below(self.dataset.indexes.len());
         let query = Query::new(&mut self.dataset, index);
+        let has_mixed_values = query.text.split(|letter: char| !letter.is_ascii_alphabetic()).any(|word| word == "u");
         // There 7 and '7' are equals, and a parameter compares as in a filter, unlike a quoted literal.
-        let mut words = query.text.split(|letter: char| !letter.is_ascii_alphabetic());
-        let is_untyped = self.dataset.kind != TableKind::Exact && words.any(|word| word == "u");
+        let is_untyped = self.dataset.kind != TableKind::Exact && has_mixed_values;
+        // In exact tables too, a command's parameter is a number beside a number.
+        let converts_parameters = is_untyped || has_mixed_values && self.sqlite.is_none();
         let normalize = |query: &Query, outcome| normalize(query, is_untyped, outcome);
         let expected = normalize(&query, self.run(REFERENCE, &query.text));
         let total = expected.as_ref().map_or(0, Vec::len);
@@ -150,7 +152,7 @@ impl<'a> Checker<'a> {
         let variants = [0, 1, 2].map(|at: usize| Variant {
             database: databases[at],
             mode: modes[at],
-            has_parameters: at % 2 == parity && !is_untyped,
+            has_parameters: at % 2 == parity && !converts_parameters,
         });
         for variant in variants {
             let actual = normalize(&query, self.run(variant, &query.text));
