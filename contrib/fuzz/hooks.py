@@ -54,10 +54,6 @@ def aimed(body):
 @schemathesis.hook
 def before_call(ctx, case, kwargs):
     path = case.operation.path
-    # These exclude each other, which the document cannot say.
-    headers = case.headers or {}
-    if "ddb-attempt" in headers and "ddb-repeats" in headers and case.meta.generation.mode.is_positive:
-        del headers["ddb-repeats"]
     if path != "/create_table" and not (path == "/v1/tables/{table}" and case.method == "DELETE"):
         for name, aim in (("table", table), ("id", row)):
             if name in (case.path_parameters or {}):
