@@ -36,7 +36,9 @@ async def main():
     await send(range(400), may_cancel=True)
     await send(range(400, 450), may_cancel=False)
     print(Counter(statuses.values()))
-    assert set(statuses.values()) == {200, 503, 504}
+    # The proxy hides the kill, unless that meets an open transaction.
+    optional = {503} if os.getenv("DRIVERS_PROXY") else set()
+    assert set(statuses.values()) | optional == {200, 503, 504}
     assert {statuses[order_id] for order_id in range(400, 450)} == {200}
     async with engine.connect() as connection:
         stored = Counter(await connection.scalars(sa.select(lines.c.order_id)))
