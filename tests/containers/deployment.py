@@ -50,7 +50,8 @@ class Node:
         return str(network["IPAddress"])
 
     def volume(self) -> Path:
-        return next(Path(mount["Source"]) for mount in self.inspect()["Mounts"] if mount["Type"] == "volume")
+        mounts = self.inspect()["Mounts"]
+        return next(Path(mount["Source"]) for mount in mounts if mount["Destination"] == "/var/lib/ddb")
 
 
 @dataclass(frozen=True)
