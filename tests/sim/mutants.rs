@@ -110,11 +110,7 @@ fn may_show(mutant: Mutant, seed: u64) -> bool {
     !(is_of_backups(mutant)
         || matches!(
             mutant,
-            Mutant::ReadNotChecked
-                | Mutant::RangeNotChecked
-                | Mutant::ChildrenNotChecked
-                | Mutant::DeletedParentCached
-                | Mutant::GuardNotChecked
+            Mutant::ReadNotChecked | Mutant::RangeNotChecked | Mutant::ChildrenNotChecked | Mutant::GuardNotChecked
         ))
         || matches!(Extra::of(seed), Extra::Money(_))
 }
@@ -173,6 +169,10 @@ fn run_scenarios(name: &str, mutant: Mutant) {
     }
     if matches!(mutant, Mutant::LinksSurviveNewSchema | Mutant::ReferencedColumnIgnored) {
         crate::transactions::foreign_keys::actions_follow_each_change_of_the_schemas();
+        panic!("{name}: no scenario reveals it");
+    }
+    if matches!(mutant, Mutant::DeletedParentCached) {
+        crate::transactions::foreign_keys::parent_that_had_a_child_is_gone_after_its_deletion();
         panic!("{name}: no scenario reveals it");
     }
     if (Mutant::PlanSurvivesNewTrigger as usize..=Mutant::PlanSurvivesRenamedColumn as usize)

@@ -29,6 +29,17 @@ pub(crate) fn actions_follow_each_change_of_the_schemas() {
 }
 
 #[test]
+pub(crate) fn parent_that_had_a_child_is_gone_after_its_deletion() {
+    scenario(async |cluster| {
+        cluster.write(&format!("{PARENT}; CREATE TABLE child (parent REFERENCES parent)")).await;
+        let insert = "INSERT INTO child VALUES (1)";
+        // Each transaction has its own cache of the parents that it has found.
+        let mut client = cluster.open(1, &format!("BEGIN; {insert}; DELETE FROM child; DELETE FROM parent")).await;
+        client.assert_fails(insert, "SQLITE_CONSTRAINT").await;
+    });
+}
+
+#[test]
 fn only_writes_that_can_reach_children_lock_them() {
     scenario(async |cluster| {
         cluster.write(&format!("{PARENT}; {CHILD}")).await;
