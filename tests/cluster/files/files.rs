@@ -265,6 +265,8 @@ async fn a_sheet_of_a_workbook_comes_as_it_shows() {
     cluster.pipe(&format!("{update} --add-columns"), "").success();
     cluster.pipe(&update, "").code(8).stderr(predicate::str::contains("--map 'Pay='"));
     cluster.pipe(&format!("import merged {file} --sheet Hours --create --on-conflict update"), "").success();
+    let both = format!("import both {file} {file} --sheet Hours --create --on-conflict update");
+    cluster.pipe(&both, "").code(8).stderr(predicate::str::contains("--map 'Pay='"));
     cluster.pipe(&format!("import new {file} --sheet Hours --create"), "").success();
     assert!(rows(&cluster, "new")[0].starts_with(r#"{"id":1,"Name":"Ann","Day":"2024-03-05","Hours":"36:00:00""#));
 }

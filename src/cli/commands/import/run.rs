@@ -9,7 +9,7 @@ use crate::error::{CliError, exit, usage};
 use crate::print::{Layout, View, number, plural, text};
 use ddb_client::{ClientError, Import};
 use ddb_ingest::Target;
-use ddb_model::{Code, Failure, OnConflict, StoredFormat, TableKind};
+use ddb_model::{Code, ColumnSpec, Failure, OnConflict, StoredFormat, TableKind};
 use ddb_protocol::{APPEND_HINT, Imported, TableInfo};
 
 pub(crate) async fn run(mut args: Args, context: &Context) -> Result<(), CliError> {
@@ -97,6 +97,7 @@ async fn import(args: &mut Args, table: &str, files: &[String], context: &Contex
             }
             create::create(&sender.next_client(), table, &survey, context).await?;
             Target::of_table(table, &survey.columns, sender.import.id.as_deref(), false)
+                .with_overwritten(overwritten_columns(&survey.columns, None, &inputs, args))
         }
         Err(error) => return Err(error.into()),
     };
@@ -143,7 +144,7 @@ async fn existing_target(
     let target = Target::of_table(&table, &columns, sender.import.id.as_deref(), ordinary_id)
         .with_formats(formats)
         .with_required_texts(info.required_texts())
-        .with_overwritten(overwritten_columns(info, args));
+        .with_overwritten(overwritten_columns(&columns, Some(info), inputs, args));
     if sender.import.on_conflict != OnConflict::Same || !info.sqlite_types || args.reading.follow {
         return Ok(target);
     }
@@ -151,11 +152,20 @@ async fn existing_target(
     Ok(target.with_formats(&earlier))
 }
 
-/// The columns of an existing table whose stored values the import may replace.
-fn overwritten_columns(info: &TableInfo, args: &Args) -> Vec<String> {
-    let overwrites = args.on_conflict.overwrites() || args.replace_table;
-    let names = info.columns.iter().map(|column| &column.name);
-    names.filter(|name| overwrites && info.generated_as(name).is_none()).cloned().collect()
+/// The columns whose stored values the import may replace. New ones have some only from an earlier file.
+fn overwritten_columns(
+    columns: &[ColumnSpec],
+    existing: Option<&TableInfo>,
+    inputs: &[Input<'_>],
+    args: &Args,
+) -> Vec<String> {
+    let overwrites = args.on_conflict.overwrites();
+    let is_overwritten =
+        |name: &&String| match existing.filter(|info| info.columns.iter().any(|own| own.name == **name)) {
+            Some(info) => (overwrites || args.replace_table) && info.generated_as(name).is_none(),
+            None => overwrites && inputs.len() > 1,
+        };
+    columns.iter().map(|column| &column.name).filter(is_overwritten).cloned().collect()
 }
 
 /// Shows the result, which is a failure if too few lines were good.
