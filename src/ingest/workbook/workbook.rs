@@ -364,8 +364,8 @@ mod tests {
     #[test]
     fn a_column_of_formulas_has_its_place_unless_their_rows_are_skipped() {
         let book = || book_with(r#"<row r="5"><c r="E5"><f>1+1</f><v></v></c></row>"#);
-        let (mut found, mut text) = (sheet(book(), None, 4).unwrap(), String::new());
-        found.rows.read_to_string(&mut text).unwrap();
+        let found = sheet(book(), None, 4).unwrap();
+        let text = std::io::read_to_string(found.rows).unwrap();
         assert_eq!(found.uncalculated, [4]);
         assert!(text.ends_with(",,\n"), "{text}");
         assert!(sheet(book(), None, 5).unwrap().uncalculated.is_empty());

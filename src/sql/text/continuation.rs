@@ -46,7 +46,8 @@ pub fn continues_statement(statement: &str, rest: &str) -> Option<bool> {
 }
 
 fn is_incomplete(statement: &str) -> bool {
-    let (bump, ended) = (Bump::new(), format!("{statement}\n;"));
+    let bump = Bump::new();
+    let ended = format!("{statement}\n;");
     match Parser::new(&bump, ended.as_bytes()).next() {
         Err(Error::ParserError(ParserError::SyntaxError(near), _)) => near == ";",
         Err(Error::ParserError(ParserError::UnexpectedEof, _)) => true,
