@@ -1,7 +1,9 @@
 //! Sort orders such as `a,-b`, and the position of a row in one.
 //!
-//! Nulls come last in both directions. Rows with equal values are ordered by row id, so every position is unique. Only
-//! the first 512 bytes of a text count.
+//! Nulls come last in both directions. Rows with equal values are ordered by row id, so every position is unique.
+//!
+//! A position has whole texts, but a cursor only their first 512 bytes and a hash. That places every row except one whose
+//! text differs only after those bytes. For such a row, the cursor's own row has to be read again.
 
 use serde::{Deserialize, Serialize};
 use std::cmp::Reverse;
@@ -48,6 +50,13 @@ enum Term {
     Null,
 }
 
+impl Term {
+    fn beginning(&self) -> Option<&[u8]> {
+        let (Term::Rising(key) | Term::Falling(Reverse(key))) = self else { return None };
+        key.beginning()
+    }
+}
+
 /// The direction in which to read rows or index entries.
 #[derive(Clone, Copy, Debug, PartialEq, Eq)]
 pub enum Walk {
@@ -66,11 +75,9 @@ impl By {
             None if table.id_type() == Some(ColumnType::Int) => ColumnType::Int,
             None => ColumnType::Text,
         };
-        let is_indexed =
-            |place: usize| table.indexes.iter().any(|index| index.columns.contains(&table.columns[place].id));
-        let texts = column.map(|place| TextOrder { nocase: table.is_nocase(place), is_indexed: is_indexed(place) });
+        let texts = TextOrder { nocase: column.is_some_and(|place| table.is_nocase(place)), is_indexed: false };
         let is_numeric_id = column.is_none() && table.has_numeric_ids();
-        By { column, kind, texts: texts.unwrap_or_default(), falling, is_numeric_id, has_instants: false }
+        By { column, kind, texts, falling, is_numeric_id, has_instants: false }
     }
 }
 
@@ -147,6 +154,13 @@ impl Order {
         Some((columns.iter().filter_map(|by| by.column).collect(), walk))
     }
 
+    /// Whether one of its columns can have a text that an index cuts.
+    pub fn may_have_long_texts(&self) -> bool {
+        use ColumnType::{Bool, Date, Decimal, Float, Int, Timestamp};
+        let mut columns = self.by.iter().take_while(|by| by.column.is_some());
+        columns.any(|by| !matches!(by.kind, Bool | Date | Decimal(_) | Float | Int | Timestamp))
+    }
+
     /// Whether this is the order of row ids, reversed.
     pub fn is_rows_backwards(&self) -> bool {
         self.by.first().is_some_and(|first| first.column.is_none() && first.falling)
@@ -170,6 +184,40 @@ impl Order {
 }
 
 impl SortPosition {
+    /// The position as a cursor has it.
+    #[must_use]
+    pub fn for_cursor(&self) -> SortPosition {
+        let mut cursor = self.clone();
+        for term in &mut cursor.terms {
+            if let Term::Rising(key) | Term::Falling(Reverse(key)) = term {
+                key.cut();
+            }
+        }
+        cursor
+    }
+
+    /// Whether it has a text that a cursor cuts.
+    pub fn has_long_text(&self) -> bool {
+        self.terms.iter().any(|term| term.beginning().is_some())
+    }
+
+    /// Whether it comes after the position of a cursor.
+    ///
+    /// # Errors
+    /// `too_large` if only the rest of a text that the cursor has cut would tell.
+    pub fn is_after(&self, cursor: &SortPosition) -> Result<bool, Failure> {
+        if !cursor.has_long_text() {
+            return Ok(self > cursor);
+        }
+        let own = self.for_cursor();
+        let deciding = own.terms.iter().zip(&cursor.terms).find(|(own, other)| own != other);
+        if deciding.is_some_and(|(own, other)| own.beginning().is_some() && own.beginning() == other.beginning()) {
+            let message = format!("cannot continue among texts whose first {} bytes are equal", SortKey::TEXT);
+            return Err(Failure::new(Code::TooLarge, message).hint("sort them in SQL, with ORDER BY"));
+        }
+        Ok(own > *cursor)
+    }
+
     /// Appends the encoding that an index has for the first `columns` columns.
     pub(crate) fn encode(&self, columns: usize, out: &mut Vec<u8>) {
         for term in self.terms.iter().take(columns) {
@@ -239,6 +287,23 @@ mod tests {
         let times = [text("2024-01-01T01:00:00+02:00"), text("2024-01-01T00:00:00Z"), text("2023-12-31T22:30:00Z")];
         assert_eq!(sorted("t", "t", &times), [2, 0, 1]);
         assert_eq!(sorted("-b", "b", &[Value::Bool(false), Value::Bool(true), Value::Null]), [1, 0, 2]);
+    }
+
+    #[test]
+    fn long_texts_sort_whole_and_a_cursor_never_guesses() {
+        let long = |start: &str, end: &str| Value::Text(start.repeat(600) + end);
+        let texts = [long("b", "3"), long("b", "1"), long("a", "9"), long("b", "2"), long("b", "1"), long("c", "")];
+        assert_eq!(sorted("x", "x", &texts), [2, 1, 4, 3, 0, 5]);
+        assert_eq!(sorted("-a", "a", &texts), [5, 0, 3, 1, 4, 2]);
+
+        let order = Order::parse(&table(), "a").unwrap().unwrap();
+        let position = |n: u8| {
+            let row = Row { id: Value::Null, values: vec![texts[usize::from(n)].clone()], revision: 1 };
+            order.standing(&RowKey(vec![n]), &row)
+        };
+        let cursor = position(1).for_cursor();
+        let found = [2, 1, 4, 5, 3].map(|n| position(n).is_after(&cursor).ok());
+        assert_eq!(found, [Some(false), Some(false), Some(true), Some(true), None]);
     }
 
     #[test]

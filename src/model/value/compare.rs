@@ -297,12 +297,12 @@ pub(crate) enum SortKey {
 pub(crate) struct TextOrder {
     /// Whether the case of ASCII letters is ignored.
     pub(crate) nocase: bool,
-    /// Whether long texts with the same beginning sort by their hashes, as in an index, instead of being equal.
+    /// Whether a long text is cut and followed by its hash, as in an index.
     pub(crate) is_indexed: bool,
 }
 
 impl SortKey {
-    /// How many bytes of a text count. Cursors contain them and have to fit into a URL.
+    /// How many bytes of a text an index has, and a cursor, which has to fit into a URL.
     pub(crate) const TEXT: usize = 512;
 
     /// The size of the hash that follows them in an index.
@@ -315,11 +315,23 @@ impl SortKey {
 
     fn shortened(text: &[u8], TextOrder { nocase, is_indexed }: TextOrder) -> Vec<u8> {
         let text = if nocase { Cow::Owned(text.to_ascii_lowercase()) } else { Cow::Borrowed(text) };
-        let mut key = text[..text.len().min(SortKey::TEXT)].to_vec();
-        if is_indexed && text.len() > SortKey::TEXT {
-            key.extend_from_slice(ring::digest::digest(&ring::digest::SHA256, &text).as_ref());
+        if !is_indexed || text.len() <= SortKey::TEXT {
+            return text.into_owned();
         }
-        key
+        [&text[..SortKey::TEXT], ring::digest::digest(&ring::digest::SHA256, &text).as_ref()].concat()
+    }
+
+    /// Cuts a whole text as an index does.
+    pub(crate) fn cut(&mut self) {
+        if let SortKey::Text(text) | SortKey::Blob(text) = self {
+            *text = SortKey::shortened(text, TextOrder { nocase: false, is_indexed: true });
+        }
+    }
+
+    /// The bytes that an index keeps of a text that it cuts.
+    pub(crate) fn beginning(&self) -> Option<&[u8]> {
+        let (SortKey::Text(text) | SortKey::Blob(text)) = self else { return None };
+        (text.len() > SortKey::TEXT).then(|| &text[..SortKey::TEXT])
     }
 
     /// The sort key of a value in a column of type `kind`; `None` for null.

@@ -29,7 +29,7 @@ pub fn decode_cursor(table_id: u32, cursor: &str) -> Result<RowKey, Failure> {
 /// The cursor that continues after the position `last` of a sorted listing.
 pub fn encode_ordered_cursor(table_id: u32, order: &Order, last: &SortPosition) -> String {
     // Serializing plain data to memory cannot fail.
-    sealed(table_id, BY_ORDER, &postcard::to_vec(&(order.text(), last)).unwrap_or_default())
+    sealed(table_id, BY_ORDER, &postcard::to_vec(&(order.text(), last.for_cursor())).unwrap_or_default())
 }
 
 /// The position in `cursor`, which must belong to the same table and order.

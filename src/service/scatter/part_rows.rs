@@ -10,7 +10,7 @@ use tokio::time::Instant;
 use crate::request::{TimeSlice, blocking, store_failure};
 use crate::search::{MatchingRows, RowChunk, Search, SentRow, TimeSamples, sample_times};
 use crate::session::Session;
-use ddb_model::{Actor, CheckedFilters, Failure, Filter, Order, Requester, Value};
+use ddb_model::{Actor, CheckedFilters, Failure, Filter, Order, Requester, SortPosition, Value};
 use ddb_protocol::RowShape;
 use ddb_shards::{Trailing, calls};
 use ddb_sql::Fetch;
@@ -92,6 +92,7 @@ impl PartRows {
                     let is_unneeded = |place: &usize| self.columns.as_ref().is_some_and(|all| !all.contains(place));
                     (0..row.values.len()).filter(is_unneeded).for_each(|place| row.values[place] = Value::Null);
                     bytes += key.0.len() + row.values.iter().map(Value::size).sum::<usize>();
+                    bytes += position.as_ref().map_or(0, SortPosition::bytes);
                     chunk.rows.push(SentRow { position, key, revision: row.revision, values: row.values });
                 }
             }

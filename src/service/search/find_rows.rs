@@ -12,7 +12,7 @@ use super::export::ExportFormat;
 use super::filter_guard::{FilterGuard, may_fail_at_a_row};
 use super::matching_rows::MatchingRows;
 use super::scan::{Encoding, Plan, RowSource, Scan};
-use super::sort::Sort;
+use super::sort::{PageEnd, Sort};
 use super::time_order::{TimeSamples, search_order};
 use crate::history::Scope;
 use crate::observe::Trace;
@@ -21,7 +21,7 @@ use crate::request::{
     timed_out,
 };
 use crate::session::Session;
-use ddb_model::{Code, Failure, Filter, RowKey, SortPosition, Table, column_name};
+use ddb_model::{Code, Failure, Filter, Order, RowKey, SortPosition, Table, column_name};
 use ddb_protocol::{RowShape, decode_cursor, decode_ordered_cursor};
 use ddb_store::{View, try_nonblocking};
 
@@ -191,6 +191,12 @@ impl Session {
                     }
                     path => {
                         let rows = MatchingRows::new(path.rows(group, view, &table, None, &conditions), conditions);
+                        let after = match after {
+                            Some(cursor) if cursor.has_long_text() => {
+                                Some(self.read_page_end(view, &table, order, cursor).await?)
+                            }
+                            after => after.map(PageEnd::Cursor),
+                        };
                         let (keys, examined) =
                             self.sorted_keys(Sort::new(order.clone(), rows, after, limit), deadline).await?;
                         key_bytes += keys.iter().map(super::access_path::key_bytes).sum::<usize>();
@@ -223,6 +229,18 @@ impl Session {
             },
             rows,
         ))
+    }
+
+    #[crate::boxed]
+    async fn read_page_end(
+        &self,
+        view: &View,
+        table: &Arc<Table>,
+        order: &Order,
+        cursor: SortPosition,
+    ) -> Result<PageEnd, Failure> {
+        let (view, table, order) = (view.clone(), table.clone(), order.clone());
+        run_slice(&self.service.node.answers.scan_permits, move || PageEnd::read(&view, &table, &order, cursor)).await
     }
 
     /// The keys of the rows in their order, and the number of rows read.

@@ -3,12 +3,14 @@
 //! Only the sort keys are kept. Once it is known which rows to return, they are read again from the same view.
 
 use std::collections::BinaryHeap;
+use std::sync::Arc;
 use std::task::Poll;
 
 use super::matching_rows::MatchingRows;
-use crate::request::TimeSlice;
+use crate::request::{TimeSlice, store_failure};
 use ddb_memory::{Priority, admit};
-use ddb_model::{Code, Failure, Order, RowKey, SortPosition};
+use ddb_model::{Code, Failure, Order, RowKey, SortPosition, Table};
+use ddb_store::View;
 
 /// The most rows that are sorted.
 const MAX_ROWS: usize = 100_000;
@@ -19,12 +21,41 @@ const MAX_BYTES: usize = 32 << 20;
 /// Sort keys up to this size need no admission by the node's budget.
 const UNCOUNTED_BYTES: usize = 256 << 10;
 
+/// The last position of the previous page.
+pub(crate) enum PageEnd {
+    /// With whole texts.
+    Row(SortPosition),
+    /// As the cursor has it.
+    Cursor(SortPosition),
+}
+
+impl PageEnd {
+    /// Reads the texts that a cursor has cut, if its row is still here and has them.
+    pub(crate) fn read(
+        view: &View,
+        table: &Arc<Table>,
+        order: &Order,
+        cursor: SortPosition,
+    ) -> Result<PageEnd, Failure> {
+        let row = view.row(table, cursor.key()).map_err(store_failure)?;
+        let position = row.map(|row| order.standing(cursor.key(), &row));
+        Ok(position.filter(|own| own.for_cursor() == cursor).map_or(PageEnd::Cursor(cursor), PageEnd::Row))
+    }
+
+    fn is_before(&self, position: &SortPosition) -> Result<bool, Failure> {
+        match self {
+            PageEnd::Row(last) => Ok(position > last),
+            PageEnd::Cursor(cursor) => position.is_after(cursor),
+        }
+    }
+}
+
 /// A running sort.
 pub(crate) struct Sort {
     order: Order,
     rows: MatchingRows,
     /// Rows up to this position were returned before.
-    after: Option<SortPosition>,
+    after: Option<PageEnd>,
     /// The number of rows needed: those to return, and one that tells whether there are more.
     capacity: Option<usize>,
     /// The first rows in order so far; the last of them on top.
@@ -34,7 +65,7 @@ pub(crate) struct Sort {
 }
 
 impl Sort {
-    pub(crate) fn new(order: Order, rows: MatchingRows, after: Option<SortPosition>, limit: Option<u64>) -> Sort {
+    pub(crate) fn new(order: Order, rows: MatchingRows, after: Option<PageEnd>, limit: Option<u64>) -> Sort {
         let capacity = limit.and_then(|limit| usize::try_from(limit).ok()?.checked_add(1));
         Sort { order, rows, after, capacity, found: BinaryHeap::new(), bytes: 0, done: false }
     }
@@ -56,7 +87,9 @@ impl Sort {
     }
 
     fn insert(&mut self, standing: SortPosition) -> Result<(), Failure> {
-        if self.after.as_ref().is_some_and(|after| standing <= *after) {
+        if let Some(after) = &self.after
+            && !after.is_before(&standing)?
+        {
             return Ok(());
         }
         let full = self.capacity.is_some_and(|capacity| self.found.len() == capacity);
@@ -103,7 +136,7 @@ fn too_many(why: &str) -> Failure {
 #[cfg(test)]
 mod tests {
     use super::*;
-    use ddb_model::{ColumnSpec, Filter, Row, Table, Value};
+    use ddb_model::{ColumnSpec, Filter, Row, Value};
     use ddb_store::Examined;
 
     /// Sorts rows 0 to `rows`; row n has the number n mod 10 and a text of this length.

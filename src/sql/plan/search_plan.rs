@@ -7,7 +7,7 @@ use super::choose_index::{Asked, Needs, ScanPlan, Sign, VtabColumn, through};
 use super::partial_index::with_implied_indexes;
 use super::statistics::{MIN_ROWS, add_estimates};
 use crate::query::estimate;
-use ddb_model::{ColumnType, Condition, IndexPlan, Op, Order, RowKey, Table, Value, Walk};
+use ddb_model::{Condition, IndexPlan, Op, Order, RowKey, Table, Value, Walk};
 use ddb_store::{StoreError, View};
 
 /// The cheapest of the indexes that serve a search. Where there is a choice, this may have to take samples.
@@ -25,20 +25,18 @@ pub fn search_index(
     let mut asked: Vec<Asked> = conditions.iter().enumerate().filter_map(constraint).collect();
     let partial = with_implied_indexes(table, &asked);
     let planned = partial.as_ref().unwrap_or(table);
-    // A search sorts long texts as an index does only in columns that have an ordinary one.
-    let may_be_long = |position: usize| {
-        matches!(
-            table.columns[position].kind,
-            ColumnType::Text | ColumnType::Any | ColumnType::Variant | ColumnType::Exact(_) | ColumnType::Bytes
-        )
-    };
-    let may_order = |index: usize| {
-        !table.indexes[index].columns.is_empty()
-            || !planned.indexes[index].columns.iter().filter_map(|id| table.place_of(*id)).any(may_be_long)
-    };
-    let mut candidates: Vec<IndexPlan> = (0..table.indexes.len())
-        .filter_map(|index| IndexPlan::of(planned, index, conditions, order.filter(|_| may_order(index))))
-        .collect();
+    let mut candidates = Vec::new();
+    for index in 0..table.indexes.len() {
+        let mut candidate = IndexPlan::of(planned, index, conditions, order);
+        // Long texts with the same beginning are in no order there.
+        if candidate.as_ref().is_some_and(|plan| plan.ordered)
+            && order.is_some_and(Order::may_have_long_texts)
+            && view.has_long_values(table, &table.indexes[index])?
+        {
+            candidate = IndexPlan::of(planned, index, conditions, None);
+        }
+        candidates.extend(candidate);
+    }
     if candidates.len() < 2 {
         return Ok(candidates.pop());
     }

@@ -302,3 +302,27 @@ async fn a_search_by_row_id_reads_no_more_than_it_must_and_says_so() {
     assert_eq!((ids(&rest).as_str(), &rest["explain"]["rows_examined"]), ("k14 k15 k16 k17 k18 k19", &json!(6)));
     search(&cluster, "--explain --count", 2);
 }
+
+#[tokio::test(flavor = "multi_thread", worker_threads = 2)]
+async fn long_texts_are_sorted_by_all_their_bytes() {
+    let row = |start: &str, end: &str| json!({"s": start.repeat(100_000) + end});
+    let rows = [("1", row("b", "3")), ("2", row("b", "1")), ("3", row("a", "")), ("4", row("b", "2"))];
+    let cluster = table(json!(["s"]), &rows).await;
+    let after = |page: &Value| format!("order=s&limit=1&cursor={}", page["cursor"].as_str().expect("a cursor"));
+    let third = after(&page(&cluster, "order=s&limit=2").await);
+    for has_index in [false, true] {
+        if has_index {
+            cluster.ddb(&["sql", "--write", "CREATE INDEX by_s ON t (s)"]).assert().success();
+        }
+        assert_eq!(ids(&page(&cluster, "order=s").await), "3 2 4 1");
+        assert_eq!(ids(&page(&cluster, "order=-s&limit=2").await), "1 4");
+        assert_eq!(ids(&page(&cluster, &third).await), "4");
+    }
+
+    let second = after(&page(&cluster, "order=s&limit=1").await);
+    put(&cluster, "3", row("c", "")).await;
+    assert_eq!(ids(&page(&cluster, &second).await), "2");
+    put(&cluster, "2", row("c", "")).await;
+    let refused = cluster.get(1, &format!("/v1/tables/t/rows?{third}")).await.expect(413);
+    assert!(refused.text.contains("first 512 bytes"), "{}", refused.text);
+}
