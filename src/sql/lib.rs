@@ -94,6 +94,6 @@ pub use transaction::{
     Command, CommandResult, DriverCounts, ExecutionContext, InteractiveTransaction, LargeLimits, Overrides,
     ScriptOutput, Transaction, Work, WorkResult,
 };
-pub use trigger::{CommandOutput, has_raise, indexes_selectively, run_with_triggers};
+pub use trigger::{CommandOutput, has_raise, index_selectively, run_with_triggers};
 pub use undo::{UndoOptions, UndoScript};
 pub use vector::{FoundIndex, find_vector_indexes};

@@ -19,7 +19,7 @@ mod shared_connection;
 mod tests;
 
 pub use commands::{CommandOutput, run_with_triggers};
-pub use indexing::indexes_selectively;
+pub use indexing::index_selectively;
 pub use privileges::has_raise;
 
 pub(crate) use declare::{alter_statements, alterations, binds_views, outline};

@@ -11,7 +11,7 @@ use super::rows::{row_statements, text};
 use crate::SqlError;
 use crate::catalog::generate::{separate_indexes, table_sql};
 use crate::full_text::{content_tables, has_restricted_readers, rank_statement};
-use crate::indexes_selectively;
+use crate::index_selectively;
 use crate::limits::QueryCancellation;
 use crate::migration::{Migration, Pair, has_same_index, index_name, index_text, is_same_text, refusal};
 use crate::query::used_tables;
@@ -219,7 +219,7 @@ impl Migration {
     fn is_partial(&self, view: &View, documents: &Table) -> bool {
         let old_tables = self.tables.iter().filter_map(|pair| pair.old.as_ref());
         let tables = view.shown().filter(|table| !self.has_name(&table.name)).chain(old_tables);
-        tables.flat_map(|table| table.triggers()).any(|own| indexes_selectively(own, documents))
+        index_selectively(view, tables.flat_map(|table| table.triggers()), documents)
     }
 
     /// Refuses a migration that has changed the documents of such a table.

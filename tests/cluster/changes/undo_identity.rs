@@ -111,7 +111,7 @@ fn skip_doubles_no_row_in_the_undo_of_an_undo_or_of_a_migration() {
         says 5 'another key' undo $migrated --on-conflict skip --yes
         rebuilt=$(rebuild price 'id + 100, price + 1')
         write 'UPDATE t SET price = 6 WHERE id = 201'
-        says 5 '' undo $rebuilt --on-conflict skip --yes
+        says 5 'another key' undo $rebuilt --on-conflict skip --yes
         is '201,6 202,4.5 212,10' search t
     "#;
     run("1", &[FUNCTIONS, script].concat());
@@ -187,6 +187,9 @@ fn trigger_that_looks_its_row_up_indexes_all_rows() {
         for body in "$fill SELECT id, new.body FROM t WHERE id = new.id" \
             "$fill VALUES (new.id, iif(new.junk, '', new.body))" \
             "$fill VALUES (new.id, replace(new.body, 'x', 'y'))" "$fill VALUES (new.id, new.junk)" \
+            "$fill VALUES (new.junk, new.body)" "$fill SELECT id, body FROM p WHERE id = new.junk" \
+            "UPDATE f SET body = new.body WHERE new.junk" "DELETE FROM f WHERE rowid = new.junk" \
+            "INSERT INTO f (rowid) VALUES (new.id)" \
             "SELECT RAISE(IGNORE) WHERE new.junk; $fill VALUES (new.id, new.body)"; do
             write "DROP TRIGGER IF EXISTS j; CREATE TRIGGER j AFTER INSERT ON p BEGIN $body; END"
             says 5 'only some rows' restore saved --table p --replace --yes
@@ -196,10 +199,19 @@ fn trigger_that_looks_its_row_up_indexes_all_rows() {
             $delete; $fill VALUES (new.id, coalesce(new.body, ''));
             $fill VALUES (new.id, ifnull(new.body, \"\")); $fill VALUES (new.id, CAST(new.body AS TEXT)); END"
         ddb restore saved --table p --replace --yes
-        write "CREATE TRIGGER j AFTER UPDATE ON p WHEN new.junk BEGIN $delete; END"
+        for trigger in "UPDATE ON p WHEN new.junk BEGIN $delete" "UPDATE OF junk ON p BEGIN $delete" \
+            "UPDATE ON p WHEN new.junk BEGIN $fill VALUES (new.id, new.body)" \
+            "INSERT ON t BEGIN DELETE FROM f WHERE rowid = new.id" \
+            "INSERT ON t BEGIN $fill SELECT id, body FROM p WHERE id = new.id" \
+            "INSERT ON t BEGIN $fill VALUES (new.id, CASE WHEN new.price THEN 'x' END)"; do
+            write "DROP TRIGGER IF EXISTS j; CREATE TRIGGER j AFTER $trigger; END"
+            says 5 'only some rows' restore saved --table p --replace --yes
+        done
+        write "DROP TRIGGER j; CREATE TRIGGER j BEFORE UPDATE ON p BEGIN $delete; END;
+            CREATE TRIGGER u AFTER UPDATE ON p WHEN new.body <> old.body BEGIN $fill VALUES (new.id, new.body); END"
         says 5 'only some rows' restore saved --table p --replace --yes
-        deleted=$(write 'DELETE FROM p')
-        says 0 '"f" is not reverted' undo $deleted --table p --yes
+        write "DROP TRIGGER j; CREATE TRIGGER j BEFORE UPDATE ON p WHEN NEW.body <> OLD.body BEGIN $delete; END"
+        ddb restore saved --table p --replace --yes
     "#;
     run("1", &[FUNCTIONS, script].concat());
 }
@@ -268,6 +280,24 @@ fn row_that_a_trigger_leaves_out_gets_no_document() {
         write "INSERT INTO notes (id, body) VALUES (10, 'fox'), (11, 'owl')"
         ddb undo $(write "UPDATE notes SET body = 'cat' WHERE id = 10; DELETE FROM notes WHERE id = 11") --yes
         finds '' '1 3'
+    "#;
+    run("1", &[FUNCTIONS, NOTES, script].concat());
+}
+
+#[test]
+fn undo_indexes_no_text_that_a_trigger_hides() {
+    let script = r#"
+        index notes
+        write "CREATE TRIGGER changed AFTER UPDATE ON notes BEGIN
+            INSERT INTO words (words, rowid, body) VALUES ('delete', old.id, old.body);
+            INSERT INTO words (rowid, body) VALUES (new.id, replace(new.body, 'owl', '')); END"
+        says 5 'drop that table' undo $changed --yes
+        write "UPDATE notes SET body = 'fox owl' WHERE id = 1"
+        changed=$(write "UPDATE notes SET body = 'cat' WHERE id = 1")
+        says 5 'leave out --table' undo $changed --table notes --yes
+        ddb undo $changed --yes
+        finds 1 3
+        is '' sql "SELECT rowid FROM words('owl')"
     "#;
     run("1", &[FUNCTIONS, NOTES, script].concat());
 }

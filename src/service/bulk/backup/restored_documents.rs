@@ -7,7 +7,7 @@ use super::restore_plan::Plan;
 use crate::bulk::documents::{RESTRICTED, depends_on, is_content, outdated_warning};
 use ddb_backup::Held;
 use ddb_model::{Code, Failure, RowKey, Table};
-use ddb_sql::{DocumentMapping, has_restricted_readers, indexes_selectively};
+use ddb_sql::{DocumentMapping, has_restricted_readers, index_selectively};
 use ddb_store::View;
 
 /// The FTS5 tables that are not in a backup, and depend on one of its tables.
@@ -39,8 +39,10 @@ impl RestoredDocuments {
                 found.warnings.push(outdated_warning(&documents.name, RESTRICTED));
                 continue;
             }
-            let mut triggers = existing.iter().chain(schemas).flat_map(|table| table.triggers());
-            if is_outdated && triggers.any(|own| indexes_selectively(own, documents)) {
+            let is_selective = |tables: &[Arc<Table>]| {
+                index_selectively(view, tables.iter().flat_map(|table| table.triggers()), documents)
+            };
+            if is_outdated && (is_selective(existing) || is_selective(schemas)) {
                 return Err(partial_index(&documents.name));
             }
             // A commit that replaces no table cannot replace the documents either.

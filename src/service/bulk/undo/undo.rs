@@ -217,9 +217,10 @@ impl UndoTask {
         let planned_at = view.revision();
         // The planner goes on if the client leaves.
         let (planner, planned) = (admission.clone(), view.clone());
+        let planned_scope = scope.clone();
         let plan = blocking(move || {
             let _admission = planner;
-            Ok(planned.plan_undo_within(&scope, merges_columns, now_ms, &mut plan_memory()))
+            Ok(planned.plan_undo_within(&planned_scope, merges_columns, now_ms, &mut plan_memory()))
         })
         .await?;
         let UndoPlan { rows, expired, conflicts, cut, refusal, shards, mut reverts, triggers, sample } = plan?;
@@ -228,7 +229,7 @@ impl UndoTask {
         self.warnings.clone_from(&sample.warnings);
         self.warnings.extend(schema_warning);
         let DocumentPlan { written_for_triggers, refills, warnings } =
-            DocumentPlan::new(&view, &sample, conflicts > 0, &mut reverts);
+            DocumentPlan::new(&view, &scope, &sample, conflicts > 0, &mut reverts)?;
         self.written_for_triggers = written_for_triggers;
         self.warnings.extend(warnings);
         drop(view);

@@ -3,7 +3,6 @@
 use std::sync::Arc;
 
 use super::revert::Revert;
-use crate::{StoreError, View};
 use ddb_model::{Cell, Operation, PutMode, RowKey, Table, Value};
 
 /// The rowid and the values of the row that follows from a row of the source, if any does.
@@ -15,8 +14,6 @@ pub struct DerivedTable {
     pub table: Arc<Table>,
     /// The id of the other table.
     pub source: u32,
-    /// Whether only some rows of the other table have one. Those keep theirs, and no other row gets one.
-    pub is_partial: bool,
     /// Computes its rows.
     pub derive: Box<Derive>,
 }
@@ -30,16 +27,12 @@ pub(super) struct DerivedWrites {
 
 impl DerivedWrites {
     /// Adds what follows from a row of the source. Returns about its size.
-    pub(super) fn add(&mut self, view: &View, derived: &DerivedTable, revert: &Revert) -> Result<usize, StoreError> {
-        let DerivedTable { table, derive, is_partial, .. } = derived;
+    pub(super) fn add(&mut self, derived: &DerivedTable, revert: &Revert) -> usize {
+        let DerivedTable { table, derive, .. } = derived;
         let old = revert.current.as_ref().and_then(|row| derive(&revert.key, &row.values));
         let new = revert.target.as_ref().and_then(|values| derive(&revert.key, values));
-        let is_left_out = match &old {
-            Some((rowid, _)) => *is_partial && view.row(table, &RowKey::int(*rowid))?.is_none(),
-            None => *is_partial,
-        };
-        if old == new || is_left_out {
-            return Ok(0);
+        if old == new {
+            return 0;
         }
         if let Some((rowid, _)) = old.filter(|(rowid, _)| new.as_ref().is_none_or(|(own, _)| own != rowid)) {
             self.deletes.push(Operation::Delete {
@@ -48,12 +41,12 @@ impl DerivedWrites {
                 if_exists: true,
             });
         }
-        let Some((rowid, values)) = new else { return Ok(0) };
+        let Some((rowid, values)) = new else { return 0 };
         let bytes = values.iter().map(Value::size).sum();
         let cells = table.columns.iter().zip(values).map(|(column, value)| (column.name.clone(), Cell::Exact(value)));
         let (table, row_id) = (table.name.clone(), rowid.to_string());
         self.puts.push(Operation::Put { table, row_id, cells: cells.collect(), mode: PutMode::Replace });
-        Ok(bytes)
+        bytes
     }
 
     /// The deletions come first, as rows may exchange their rowids.

@@ -217,7 +217,7 @@ impl Reverts {
                 break;
             }
             let Some(group) = self.state.ready.pop_front_if(|_| write.checks.is_empty() || !is_full) else { break };
-            new_bytes += write.add(self.latest.as_ref().unwrap_or(&self.judge.view), group, &self.derived)?;
+            new_bytes += write.add(group, &self.derived);
         }
         Ok(write.finish())
     }
@@ -240,7 +240,7 @@ impl RevertWrite {
     }
 
     /// Returns the size of the derived rows.
-    fn add(&mut self, view: &View, group: Vec<Revert>, derived: &[DerivedTable]) -> Result<usize, StoreError> {
+    fn add(&mut self, group: Vec<Revert>, derived: &[DerivedTable]) -> usize {
         if group.len() > 1 {
             // All rows of a cycle give up their unique values first. The history shows one change for each.
             self.operations.extend(group.iter().filter(|revert| revert.current.is_some()).map(delete));
@@ -255,13 +255,13 @@ impl RevertWrite {
             }
             for own in derived.iter().filter(|own| own.source == revert.table.id) {
                 self.add_schema(&own.table);
-                bytes += self.derived.add(view, own, &revert)?;
+                bytes += self.derived.add(own, &revert);
             }
             let revision = revert.current.as_ref().map(|row| row.revision);
             self.checks.push(Check { table, row_id, exists: Some(revision.is_some()), revision, filters: Vec::new() });
             self.operations.push(operation(revert));
         }
-        Ok(bytes)
+        bytes
     }
 
     /// The write and the number of its rows, if it has any.
