@@ -84,10 +84,16 @@ async fn three_databases_fill_a_disk_together_and_a_purge_frees_it() {
     for database in databases {
         create(&cluster, database).await;
     }
+    // While a slow disk syncs, the other writes keep their reserved space, and a purge of the log holds up Raft.
+    let insert = async |database| {
+        let answer = sql(&cluster, database, INSERT).await;
+        let is_transient = matches!(answer.code(), "no_leader" | "overloaded");
+        (!is_transient || answer.json["error"]["outcome"] != "not_applied").then_some(answer)
+    };
     let fill = async |database| {
         let mut rows = 0;
         loop {
-            match sql(&cluster, database, INSERT).await {
+            match eventually("the write is decided", async || insert(database).await).await {
                 answer if answer.status == 200 => rows += 1_000,
                 answer if matches!(answer.code(), "disk_full" | "too_large") => return rows,
                 answer => panic!("{}", answer.text),
