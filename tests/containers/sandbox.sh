@@ -44,6 +44,17 @@ pull_policy = "never"
 EOF
 printf '[storage]\ndriver = "overlay"\ngraphroot = "%s/storage"\nrunroot = "/run/containers"\n' "$work" > storage.conf
 
+# Under podman's own parent cgroup, all containers together would get no more CPU time than one busy process beside them.
+# containers.conf has no setting for that, and podman-compose also needs it, so a script takes podman's place.
+mkdir bin
+cat > bin/podman <<EOF
+#!$BASH
+case \$1 in run | create) set -- "\$1" --cgroup-parent / --cpu-shares 2048 "\${@:2}" ;; esac
+exec "$(command -v podman)" "\$@"
+EOF
+chmod +x bin/podman
+PATH=$work/bin:$PATH
+
 # Prints the shared libraries that programs need.
 libraries() { ldd "$@" 2>/dev/null | grep -o '/[^ ]* (' | cut -d' ' -f1 | sort -u || true; }
 
@@ -118,6 +129,5 @@ exec &>> log
 trap '((BASH_SUBSHELL)) || report_failure "${BASH_SOURCE[0]}:$LINENO: $BASH_COMMAND" >&3 2>&3' ERR
 
 tar -xzf "$archive" --strip-components=1 --wildcards '*/bin/ddb'
-PATH=$work/bin:$PATH
 ENGINE=podman "$repository/contrib/container/build-image" "$archive" ddb
 [ -z "$(libraries bin/ddb)" ] || libraries bin/ddb | add_files ddb ddb ""

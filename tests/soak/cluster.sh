@@ -28,13 +28,10 @@ delete_disk() {
     rm -d "disks/$1" "$results/$1.img"
 }
 
-# Under podman's own parent cgroup, all containers together would get no more CPU time than one busy process beside them.
-cpu_share=(--cgroup-parent / --cpu-shares 2048)
-
 # Starts container $1 with the memory limit $2, no swap, and the further arguments $3… for podman.
 run_limited() {
     podman run -d --name "$1" --network test --read-only --cap-drop all --memory "$2" --memory-swap "$2" --no-healthcheck \
-        "${cpu_share[@]}" --log-opt "path=$results/$1.log" "${@:3}"
+        --log-opt "path=$results/$1.log" "${@:3}"
 }
 
 # Starts node $2 of cluster $1 from image $3, on a new disk if it has none.
@@ -63,7 +60,7 @@ stop_node() {
 # Starts the proxy of compose.yaml, with health checks over TLS.
 start_proxy() {
     compose_config_with_tls > haproxy.cfg
-    podman run -d --name proxy --network test "${cpu_share[@]}" -p 127.0.0.1:8080:8080 -v "$DDB_CA:/cluster.crt:ro" \
+    podman run -d --name proxy --network test -p 127.0.0.1:8080:8080 -v "$DDB_CA:/cluster.crt:ro" \
         -v ./haproxy.cfg:/usr/local/etc/haproxy/haproxy.cfg:ro proxy
     eventually requires_login
 }
