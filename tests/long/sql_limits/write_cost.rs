@@ -162,7 +162,6 @@ async fn update_beyond_the_disks_of_a_majority_is_refused() {
 async fn failing_checkpoint_raises_an_alarm_while_reads_go_on() {
     let Some(mut cluster) = node_on_disk(400) else { return };
     fill(&cluster, 20_000, 1_000).await;
-    run(&cluster, "CREATE TABLE other AS SELECT 1 AS a").await.expect(200);
     cluster.terminate(1);
     cluster.spawn(1);
     cluster.leader().await;
@@ -178,9 +177,24 @@ async fn failing_checkpoint_raises_an_alarm_while_reads_go_on() {
     leave_free(&cluster, 1, 400);
     eventually("the alarm ends", async || has_alarm(false).await).await;
     assert_eq!(cluster.log(1).matches("cannot checkpoint").count(), 1);
+    assert_eq!(cluster.terminate(1), Some(143));
+}
 
+#[tokio::test]
+#[ignore = "slow"]
+async fn full_disk_refuses_a_large_delete_but_takes_batches_and_drops() {
+    let Some(mut cluster) = node_on_disk(400) else { return };
+    // The disk stays full only if the node has no history to trim, and has compacted its file at the start.
+    cluster.type_in("history --max-mb 1 --timeout 1m", 0);
+    fill(&cluster, 20_000, 1_000).await;
+    run(&cluster, "CREATE TABLE other AS SELECT 1 AS a").await.expect(200);
+    cluster.terminate(1);
     leave_free(&cluster, 1, 40);
-    eventually("the disk is full", async || (cluster.get(1, "/readyz").await.status == 503).then_some(())).await;
+    cluster.spawn(1);
+    cluster.leader().await;
+    leave_free(&cluster, 1, 40);
+    eventually("the disk is full", async || cluster.get(1, "/readyz").await.text.contains("[-]disk").then_some(()))
+        .await;
     assert!(run(&cluster, "DELETE FROM d WHERE id > 100").await.expect(507).text.contains("ddb delete --where"));
     cluster.type_in("delete d --where id.le=1000 --yes", 0);
     let dropped = cluster.type_in("table drop other --yes -o table", 0);
