@@ -193,8 +193,8 @@ async fn full_disk_refuses_a_large_delete_but_takes_batches_and_drops() {
     cluster.spawn(1);
     cluster.leader().await;
     leave_free(&cluster, 1, 40);
-    eventually("the disk is full", async || cluster.get(1, "/readyz").await.text.contains("[-]disk").then_some(()))
-        .await;
+    let disk_fails = async || Some(cluster.get(1, "/readyz").await).filter(|answer| answer.text.contains("[-]disk"));
+    eventually("the disk is full", disk_fails).await.expect(503);
     assert!(run(&cluster, "DELETE FROM d WHERE id > 100").await.expect(507).text.contains("ddb delete --where"));
     cluster.type_in("delete d --where id.le=1000 --yes", 0);
     let dropped = cluster.type_in("table drop other --yes -o table", 0);
